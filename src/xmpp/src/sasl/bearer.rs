@@ -1,5 +1,8 @@
 //! The messages of OAUTHBEARER (RFC 7628).
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
 use super::SaslCondition;
 use super::message::unescape_name;
 use crate::Secret;
@@ -38,7 +41,10 @@ impl Request {
         let value = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?.trim();
         let (scheme, token) = value.split_once(' ').unwrap_or((value, ""));
         let is_known_scheme = scheme.is_empty() || scheme.eq_ignore_ascii_case("bearer");
-        is_known_scheme.then(|| Self { authzid, token: token.trim().into() })
+        if !is_known_scheme {
+            return None;
+        }
+        Some(Self { authzid, token: token.trim().into() })
     }
 
     /// Serializes the client's initial response.
@@ -51,17 +57,23 @@ impl Request {
 /// Whether a password begins with the header of a JWT (RFC 7519). The rest is not checked, so that a truncated or
 /// carelessly pasted token is not mistaken for a password.
 pub fn is_jwt(password: &Secret) -> bool {
-    use base64::Engine as _;
-    let text = std::str::from_utf8(password.expose()).unwrap_or_default().trim_start().trim_start_matches("Bearer ");
-    let Some((header, _)) = text.split_once('.') else { return false };
-    let header =
-        base64::engine::general_purpose::URL_SAFE_NO_PAD.decode(header.trim_end_matches('=')).unwrap_or_default();
-    header.trim_ascii_start().starts_with(b"{") && header.windows(5).any(|name| name == b"\"alg\"")
+    const ALGORITHM_KEY: &[u8] = b"\"alg\"";
+    let Ok(text) = std::str::from_utf8(password.expose()) else { return false };
+    let token = text.trim_start().trim_start_matches("Bearer ");
+    let Some((encoded_header, _)) = token.split_once('.') else { return false };
+    let Ok(header) = URL_SAFE_NO_PAD.decode(encoded_header.trim_end_matches('=')) else { return false };
+    let is_json_object = header.trim_ascii_start().starts_with(b"{");
+    let names_algorithm = header.windows(ALGORITHM_KEY.len()).any(|window| window == ALGORITHM_KEY);
+    is_json_object && names_algorithm
 }
 
 /// Like [`prepare_password`](super::prepare_password), but also accepts a JWT that is too long for a password.
 pub(crate) fn prepare_password_or_jwt(password: &Secret) -> Option<Secret> {
-    super::prepare_password(password).or_else(|| is_jwt(password).then(|| password.clone()))
+    match super::prepare_password(password) {
+        Some(prepared) => Some(prepared),
+        None if is_jwt(password) => Some(password.clone()),
+        None => None,
+    }
 }
 
 #[cfg(test)]

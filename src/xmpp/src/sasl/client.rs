@@ -67,19 +67,22 @@ pub struct MechanismChoice {
 /// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one
 /// then detects the downgrade attack (RFC 5802 §6, T13).
 pub fn select_mechanism(input: &SelectionInput<'_>) -> Option<MechanismChoice> {
-    let offered = |mechanism: Mechanism| input.mechanisms.iter().any(|name| name == mechanism.name());
-    let kind = select_binding_type(input);
-    let plus_offered = input.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
-    let flag = |mechanism: Mechanism| match kind {
+    let binding_type = select_binding_type(input);
+    let mechanism = Mechanism::ALL.iter().copied().find(|mechanism| {
+        let is_offered = input.mechanisms.iter().any(|name| name == mechanism.name());
+        let lacks_binding = mechanism.is_plus() && binding_type.is_none();
+        is_offered && input.allowed.contains(mechanism) && !lacks_binding
+    })?;
+
+    let is_plus_offered = input.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
+    let binding_flag = match binding_type {
         Some(kind) if mechanism.is_plus() => BindingFlag::Bound(kind),
-        _ if !plus_offered && !input.bindings.is_empty() => BindingFlag::NotOffered,
+        _ if !is_plus_offered && !input.bindings.is_empty() => BindingFlag::NotOffered,
         _ => BindingFlag::Unsupported,
     };
-    let usable = |mechanism: &Mechanism| input.allowed.contains(mechanism) && (!mechanism.is_plus() || kind.is_some());
-    let mechanism = Mechanism::ALL.iter().copied().filter(usable).find(|&mechanism| offered(mechanism))?;
-    let binding_types = input.binding_types.unwrap_or_default().iter().map(String::as_str);
-    let server_offer = downgrade_hash_input(input.mechanisms.iter().map(String::as_str), binding_types);
-    Some(MechanismChoice { mechanism, binding_flag: flag(mechanism), server_offer })
+    let offered_types = input.binding_types.unwrap_or_default().iter().map(String::as_str);
+    let server_offer = downgrade_hash_input(input.mechanisms.iter().map(String::as_str), offered_types);
+    Some(MechanismChoice { mechanism, binding_flag, server_offer })
 }
 
 /// The strongest channel binding type that both sides support.
@@ -103,20 +106,28 @@ enum State {
     /// PLAIN: the only message has been sent.
     Plain,
     /// SCRAM: waits for the server's salt and iteration count.
-    AwaitingServerFirst {
-        hash: Hash,
-        channel_binding: Vec<u8>,
-        client_first_bare: String,
-        nonce: String,
-        server_offer: String,
-        password: Secret,
-    },
+    AwaitingServerFirst(SentClientFirst),
     /// SCRAM: waits for the server's signature.
     AwaitingServerFinal { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
     /// SCRAM: the server's signature arrived in a separate challenge and is valid.
     Verified,
     /// The exchange has failed.
     Failed,
+}
+
+/// The values that a SCRAM client keeps from its first message, to compute its proof.
+#[derive(Debug)]
+struct SentClientFirst {
+    hash: Hash,
+    /// The GS2 header and the channel binding data, which `c=` carries.
+    channel_binding: Vec<u8>,
+    /// The first message without its GS2 header (`client-first-message-bare`).
+    client_first_bare: String,
+    /// The client's part of the nonce.
+    nonce: String,
+    /// The offer that the client has received, in the form that XEP-0474 hashes.
+    server_offer: String,
+    password: Secret,
 }
 
 impl Exchange {
@@ -137,21 +148,18 @@ impl Exchange {
                 let header = choice.binding_flag.gs2_header();
                 let client_first_bare = format!("n={},r={nonce}", escape_name(&credentials.username));
                 let response = format!("{header}{client_first_bare}").into_bytes();
-                let data = match choice.binding_flag {
+                let binding_data = match choice.binding_flag {
                     BindingFlag::Bound(kind) => bindings.data(kind).unwrap_or_default(),
                     BindingFlag::NotOffered | BindingFlag::Unsupported => &[],
                 };
-                let channel_binding = [header.as_bytes(), data].concat();
-                let password = credentials.password.clone();
-                let server_offer = choice.server_offer.clone();
-                let state = State::AwaitingServerFirst {
+                let state = State::AwaitingServerFirst(SentClientFirst {
                     hash,
-                    channel_binding,
+                    channel_binding: [header.as_bytes(), binding_data].concat(),
                     client_first_bare,
                     nonce,
-                    server_offer,
-                    password,
-                };
+                    server_offer: choice.server_offer.clone(),
+                    password: credentials.password.clone(),
+                });
                 (Self { state, salted_password: None }, response)
             }
         }
@@ -175,33 +183,7 @@ impl Exchange {
     /// The challenge is invalid (see [`ClientError`]). The caller must close the stream.
     pub fn handle_challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
-            State::AwaitingServerFirst {
-                hash,
-                channel_binding: binding,
-                client_first_bare,
-                nonce,
-                server_offer,
-                password,
-            } => {
-                let first = ServerFirst::parse(challenge, &nonce)?;
-                let is_offer_altered = first
-                    .offer_hash
-                    .is_some_and(|sent| sent != encode_base64(&hash.compute_digest(server_offer.as_bytes())));
-                if is_offer_altered {
-                    return Err(ClientError::Downgrade);
-                }
-                let cached =
-                    self.salted_password.take().filter(|cached| cached.is_for(hash, &first.salt, first.iterations));
-                let salted =
-                    cached.unwrap_or_else(|| SaltedPassword::derive(hash, &password, first.salt, first.iterations));
-                let without_proof = format!("c={},r={}", encode_base64(&binding), first.nonce);
-                let auth_message = format!("{client_first_bare},{},{without_proof}", first.message).into_bytes();
-                let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
-                self.state =
-                    State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
-                self.salted_password = Some(salted);
-                Ok(format!("{without_proof},p={proof}").into_bytes())
-            }
+            State::AwaitingServerFirst(sent) => self.handle_server_first(sent, challenge),
             // Some servers send their signature as a last challenge, instead of inside `<success/>`.
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
                 verify_server_final(hash, &salted_password, &auth_message, challenge)?;
@@ -210,6 +192,29 @@ impl Exchange {
             }
             State::Plain | State::Verified | State::Failed => Err(ClientError::Malformed("a challenge out of order")),
         }
+    }
+
+    /// Checks `server-first-message`, and returns `client-final-message` with the client's proof.
+    fn handle_server_first(&mut self, sent: SentClientFirst, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
+        let SentClientFirst { hash, channel_binding, client_first_bare, nonce, server_offer, password } = sent;
+        let first = ServerFirst::parse(challenge, &nonce)?;
+        if let Some(offer_hash) = first.offer_hash
+            && offer_hash != encode_base64(&hash.compute_digest(server_offer.as_bytes()))
+        {
+            return Err(ClientError::Downgrade);
+        }
+
+        let salted = match self.salted_password.take() {
+            Some(cached) if cached.is_for(hash, &first.salt, first.iterations) => cached,
+            _ => SaltedPassword::derive(hash, &password, first.salt, first.iterations),
+        };
+        let without_proof = format!("c={},r={}", encode_base64(&channel_binding), first.nonce);
+        let auth_message = format!("{client_first_bare},{},{without_proof}", first.message).into_bytes();
+        let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
+
+        self.state = State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
+        self.salted_password = Some(salted);
+        Ok(format!("{without_proof},p={proof}").into_bytes())
     }
 
     /// Takes the decoded additional data of `<success/>`.
@@ -224,7 +229,7 @@ impl Exchange {
                 verify_server_final(hash, &salted_password, &auth_message, data)
             }
             State::Plain | State::Verified => Err(ClientError::Malformed("unexpected additional data in <success/>")),
-            State::AwaitingServerFirst { .. } | State::Failed => Err(ClientError::NotAuthentic),
+            State::AwaitingServerFirst(_) | State::Failed => Err(ClientError::NotAuthentic),
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::{BareJid, Secret};
 
 /// The mechanism's registered SASL name.
 pub const NAME: &str = "GSSAPI";
+/// The bit that selects neither integrity nor confidentiality protection (§3.3).
 const NO_SECURITY_LAYER: u8 = 1;
 /// The server's offer (§3.2): no security layer, because TLS protects the stream.
 pub const SECURITY_LAYER_OFFER: [u8; 4] = [NO_SECURITY_LAYER, 0, 0, 0];
@@ -40,7 +41,8 @@ pub enum Step {
 /// The authorization identity in the client's unwrapped last message, which may be empty. `None` if the message is
 /// malformed or selects a security layer.
 pub fn authorization_identity(message: &[u8]) -> Option<&str> {
-    // The buffer size should be zero without a layer, but some clients send their default.
+    // The message is the chosen layer, three bytes of buffer size, and the identity. The size should be zero without a
+    // layer, but it is ignored because some clients send their default.
     let [NO_SECURITY_LAYER, _, _, _, authzid @ ..] = message else { return None };
     std::str::from_utf8(authzid.strip_suffix(b"\0").unwrap_or(authzid)).ok()
 }

@@ -6,6 +6,8 @@ use crate::{BareJid, Element, Secret, ns};
 
 /// The longest software or device name that is kept, in characters.
 const AGENT_NAME_CHARS_MAX: usize = 100;
+/// The number of hash bytes in a public id.
+const PUBLIC_ID_BYTES: usize = 8;
 
 /// An installation of a client (XEP-0388 §2.3).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,24 +23,36 @@ pub struct UserAgent {
 impl UserAgent {
     /// Parses `<user-agent/>`. `None` if it has no id.
     pub fn parse(element: &Element) -> Option<Self> {
-        let shorten = |text: &str| text.chars().filter(|it| !it.is_control()).take(AGENT_NAME_CHARS_MAX).collect();
-        let text = |name| shorten(&element.child(ns::SASL2, name).map(Element::text).unwrap_or_default());
         let id = element.attribute("id").filter(|id| !id.is_empty())?;
-        Some(Self { id: id.to_owned(), software: text("software"), device: text("device") })
+        Some(Self {
+            id: id.to_owned(),
+            software: agent_name(element, "software"),
+            device: agent_name(element, "device"),
+        })
     }
 
     /// Writes the `<user-agent/>`.
     pub fn to_element(&self) -> Element {
-        let names =
-            [("software", &self.software), ("device", &self.device)].into_iter().filter(|(_, text)| !text.is_empty());
-        let names = names.map(|(name, text)| Element::new(ns::SASL2, name).with_text(text));
-        Element::new(ns::SASL2, "user-agent").with("id", &self.id).with_children(names)
+        let mut element = Element::new(ns::SASL2, "user-agent").with("id", &self.id);
+        for (name, text) in [("software", &self.software), ("device", &self.device)] {
+            if !text.is_empty() {
+                element.push(Element::new(ns::SASL2, name).with_text(text));
+            }
+        }
+        element
     }
 
     /// A hash of the installation's id that is safe to disclose. It differs between accounts.
     pub fn public_id(&self, account: &BareJid) -> String {
-        hex::encode(&Hash::Sha256.compute_digest(format!("{account}\0{}", self.id).as_bytes())[..8])
+        let digest = Hash::Sha256.compute_digest(format!("{account}\0{}", self.id).as_bytes());
+        hex::encode(&digest[..PUBLIC_ID_BYTES])
     }
+}
+
+/// The text of a child of `<user-agent/>`, shortened and without control characters. Empty if the child is missing.
+fn agent_name(user_agent: &Element, child: &str) -> String {
+    let text = user_agent.child(ns::SASL2, child).map(Element::text).unwrap_or_default();
+    text.chars().filter(|character| !character.is_control()).take(AGENT_NAME_CHARS_MAX).collect()
 }
 
 /// The credential that a client presents.

@@ -110,11 +110,12 @@ pub(super) fn is_nonce(text: &str) -> bool {
 
 /// RFC 5802 §5.1: extension attributes are ignored, but must be well-formed.
 pub(super) fn are_valid_extensions(text: &str) -> bool {
-    text.is_empty()
-        || text.split(',').all(|attribute| {
-            let mut characters = attribute.chars();
-            characters.next().is_some_and(|name| name.is_ascii_alphabetic()) && characters.next() == Some('=')
-        })
+    text.is_empty() || text.split(',').all(is_attribute)
+}
+
+/// Whether `text` has the form of a SCRAM attribute: one letter, `=`, and a value.
+fn is_attribute(text: &str) -> bool {
+    matches!(text.as_bytes(), [name, b'=', ..] if name.is_ascii_alphabetic())
 }
 
 /// XEP-0474 §6.1: the server's offer as the text to hash. Each side builds it from the lists that it sent or received.
@@ -123,16 +124,22 @@ pub(super) fn downgrade_hash_input<'o>(
     mechanisms: impl Iterator<Item = &'o str>,
     binding_types: impl Iterator<Item = &'o str>,
 ) -> String {
-    let sorted = |names: &mut Vec<&str>| {
-        names.sort_unstable();
-        names.join("\u{1E}")
-    };
-    let mechanisms = sorted(&mut mechanisms.collect());
-    let binding_types = sorted(&mut binding_types.collect());
-    match binding_types.as_str() {
-        "" => mechanisms,
-        _ => format!("{mechanisms}\u{1F}{binding_types}"),
+    let mechanisms = join_sorted(mechanisms.collect());
+    let binding_types = join_sorted(binding_types.collect());
+    if binding_types.is_empty() {
+        return mechanisms;
     }
+    format!("{mechanisms}{LIST_SEPARATOR}{binding_types}")
+}
+
+/// Separates the list of mechanisms from the list of channel binding types (XEP-0474 §6.1).
+const LIST_SEPARATOR: &str = "\u{1F}";
+/// Separates the names within one list.
+const NAME_SEPARATOR: &str = "\u{1E}";
+
+fn join_sorted(mut names: Vec<&str>) -> String {
+    names.sort_unstable();
+    names.join(NAME_SEPARATOR)
 }
 
 #[cfg(test)]

@@ -62,7 +62,10 @@ impl Mechanism {
     ];
 
     /// The mechanisms that never reveal the password to the server: all but PLAIN.
-    pub const ALL_SCRAM: &[Mechanism] = Self::ALL.split_at(6).0;
+    pub const ALL_SCRAM: &[Mechanism] = {
+        let (scram, _plain) = Self::ALL.split_at(Self::ALL.len() - 1);
+        scram
+    };
 
     /// The registered name.
     pub fn name(self) -> &'static str {

@@ -91,6 +91,7 @@ struct ClientFirst {
     nonce: String,
 }
 
+/// The SCRAM messages so far, which the client's final message must match.
 #[derive(Debug)]
 struct SentChallenge {
     client_first: ClientFirst,
@@ -158,13 +159,8 @@ impl Exchange {
             (State::CheckingPassword { account }, CredentialAnswer::Accepted { .. }) => {
                 Step::Success { account, data: Vec::new() }
             }
-            (State::AwaitingSalt(first), CredentialAnswer::Salt { salt, iterations }) => {
-                let nonce = format!("{}{}", first.nonce, self.context.nonce);
-                let challenge = format!("r={nonce},s={},i={iterations},h={}", encode_base64(&salt), self.offer_hash());
-                let step = Step::Challenge(challenge.clone().into_bytes());
-                self.state =
-                    State::AwaitingClientFinal(Box::new(SentChallenge { client_first: first, nonce, challenge }));
-                step
+            (State::AwaitingSalt(client_first), CredentialAnswer::Salt { salt, iterations }) => {
+                self.send_server_first(client_first, &salt, iterations)
             }
             (State::CheckingProof { account }, CredentialAnswer::Accepted { server_signature }) => {
                 Step::Success { account, data: format!("v={}", encode_base64(&server_signature)).into_bytes() }
@@ -174,6 +170,16 @@ impl Exchange {
         }
     }
 
+    /// Builds SCRAM's challenge (`server-first-message`), and waits for the client's proof.
+    fn send_server_first(&mut self, client_first: ClientFirst, salt: &[u8], iterations: u32) -> Step {
+        let nonce = format!("{}{}", client_first.nonce, self.context.nonce);
+        let challenge = format!("r={nonce},s={},i={iterations},h={}", encode_base64(salt), self.offer_hash());
+        let step = Step::Challenge(challenge.clone().into_bytes());
+        self.state = State::AwaitingClientFinal(Box::new(SentChallenge { client_first, nonce, challenge }));
+        step
+    }
+
+    /// Reads the only message of PLAIN, and asks whether its password is correct.
     fn handle_plain(&mut self, message: &[u8]) -> Result<Step, SaslFailure> {
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let mut fields = message.split('\0');
@@ -182,75 +188,52 @@ impl Exchange {
         else {
             return Err(malformed("the message does not have three fields"));
         };
-        let account = self.resolve_account(authcid, Some(authzid).filter(|authzid| !authzid.is_empty()))?;
+        let authzid = if authzid.is_empty() { None } else { Some(authzid) };
+        let account = self.resolve_account(authcid, authzid)?;
         let password = bearer::prepare_password_or_jwt(&Secret::from(password)).ok_or(SaslCondition::NotAuthorized)?;
         self.state = State::CheckingPassword { account: account.clone() };
         Ok(Step::Ask(CredentialQuery::Password { account, password }))
     }
 
+    /// Checks the account and the channel binding of SCRAM's first message, and asks for the account's salt.
     fn handle_client_first(&mut self, hash: Hash, plus: bool, message: &[u8]) -> Result<Step, SaslFailure> {
-        let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
-        let mut fields = message.splitn(3, ',');
-        let (Some(flag), Some(authzid), Some(client_first_bare)) = (fields.next(), fields.next(), fields.next()) else {
-            return Err(malformed("the GS2 header is not complete"));
+        let fields = ClientFirstFields::parse(message)?;
+        let account = self.resolve_account(&fields.username, fields.authzid.as_deref())?;
+        let channel_binding = match self.binding_data(fields.binding_flag, plus) {
+            Ok(data) => [fields.gs2_header.as_bytes(), data].concat(),
+            Err(failure) => {
+                self.has_refused_binding = true;
+                return Err(failure);
+            }
         };
-        let authzid = match authzid {
-            "" => None,
-            field => Some(field.strip_prefix("a=").and_then(unescape_name).ok_or(malformed("a= is malformed"))?),
-        };
-        let header = &message[..message.len() - client_first_bare.len()];
-        if client_first_bare.starts_with("m=") {
-            return Err(malformed("a mandatory extension is not supported"));
-        }
-        let mut rest = client_first_bare;
-        let name = take_attribute(&mut rest, 'n').and_then(unescape_name).ok_or(malformed("n= is malformed"))?;
-        let nonce =
-            take_attribute(&mut rest, 'r').filter(|nonce| is_nonce(nonce)).ok_or(malformed("r= is malformed"))?;
-        if !are_valid_extensions(rest) {
-            return Err(malformed("an extension is malformed"));
-        }
-        let account = self.resolve_account(&name, authzid.as_deref())?;
-        let channel_binding = self.binding_data(flag, plus).map(|data| [header.as_bytes(), data].concat());
-        self.has_refused_binding = channel_binding.is_err();
-        let channel_binding = channel_binding?;
         let question = CredentialQuery::Salt { account: account.clone(), hash };
         self.state = State::AwaitingSalt(ClientFirst {
             account,
             channel_binding,
-            client_first_bare: client_first_bare.into(),
-            nonce: nonce.into(),
+            client_first_bare: fields.client_first_bare.into(),
+            nonce: fields.nonce.into(),
         });
         Ok(Step::Ask(question))
     }
 
+    /// Checks that SCRAM's final message matches the earlier ones, and asks whether its proof is valid.
     fn handle_client_final(&mut self, sent_challenge: SentChallenge, message: &[u8]) -> Result<Step, SaslFailure> {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return Err(SaslCondition::MalformedRequest.into()) };
-        let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
-        let (without_proof, proof) = message.rsplit_once(",p=").ok_or(malformed("p= is missing"))?;
-        let mut rest = without_proof;
-        let binding = take_attribute(&mut rest, 'c').ok_or(malformed("c= is missing"))?;
-        let nonce = take_attribute(&mut rest, 'r').ok_or(malformed("r= is missing"))?;
-        if !are_valid_extensions(rest) {
-            return Err(malformed("an extension is malformed"));
-        }
-        // A single `=` means empty data in a SASL element, but here it is invalid base64.
-        let decode =
-            |text: &str| decode_base64(text).ok().filter(|data| !data.is_empty()).ok_or(malformed("not base64"));
-        let proof = decode(proof)?;
+        let SentChallenge { client_first, nonce, challenge } = sent_challenge;
+        let fields = ClientFinalFields::parse(message)?;
         // This detects a man in the middle who relays messages between two TLS connections (RFC 5802 §6).
-        self.has_refused_binding = decode(binding)? != sent_challenge.client_first.channel_binding;
-        if self.has_refused_binding || nonce != sent_challenge.nonce {
+        self.has_refused_binding = fields.channel_binding != client_first.channel_binding;
+        if self.has_refused_binding || fields.nonce != nonce {
             return Err(SaslCondition::NotAuthorized.into());
         }
-        if proof.len() != hash.output_len() {
+        if fields.proof.len() != hash.output_len() {
             return Err(malformed("the proof has a wrong length"));
         }
         let auth_message =
-            format!("{},{},{without_proof}", sent_challenge.client_first.client_first_bare, sent_challenge.challenge)
-                .into_bytes();
-        let account = sent_challenge.client_first.account;
+            format!("{},{challenge},{}", client_first.client_first_bare, fields.without_proof).into_bytes();
+        let account = client_first.account;
         self.state = State::CheckingProof { account: account.clone() };
-        Ok(Step::Ask(CredentialQuery::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
+        Ok(Step::Ask(CredentialQuery::Proof { account, hash, auth_message, proof: Secret::new(fields.proof) }))
     }
 
     /// XEP-0474: the hash of this stream's offer, for the client to compare.
@@ -263,17 +246,17 @@ impl Exchange {
 
     /// The channel binding data that the client's flag selects (RFC 5802 §6).
     fn binding_data(&self, flag: &str, plus: bool) -> Result<&[u8], SaslFailure> {
-        match (BindingFlag::parse(flag).ok_or(malformed("the channel binding's type is not known"))?, plus) {
-            (BindingFlag::Bound(kind), true) => {
+        let flag = BindingFlag::parse(flag).ok_or(malformed("the channel binding's type is not known"))?;
+        let is_plus_offered = self.context.offered.iter().any(|mechanism| mechanism.is_plus());
+        match flag {
+            BindingFlag::Bound(kind) if plus => {
                 self.context.bindings.data(kind).ok_or(malformed("the channel binding's type is not offered"))
             }
-            (BindingFlag::NotOffered, false) if self.context.offered.iter().any(|it| it.is_plus()) => {
-                Err(SaslFailure {
-                    condition: SaslCondition::NotAuthorized,
-                    text: Some("channel binding is offered, but the offer did not reach the client".into()),
-                })
-            }
-            (BindingFlag::NotOffered | BindingFlag::Unsupported, false) => Ok(&[]),
+            BindingFlag::NotOffered if !plus && is_plus_offered => Err(SaslFailure {
+                condition: SaslCondition::NotAuthorized,
+                text: Some("channel binding is offered, but the offer did not reach the client".into()),
+            }),
+            BindingFlag::NotOffered | BindingFlag::Unsupported if !plus => Ok(&[]),
             _ => Err(malformed("the mechanism and the channel binding do not match")),
         }
     }
@@ -298,6 +281,80 @@ impl Exchange {
             Some(authzid) => account_jid(authzid, domain).is_ok_and(|jid| jid == account),
         };
         if is_own_account { Ok(account) } else { Err(SaslCondition::InvalidAuthzid.into()) }
+    }
+}
+
+/// The fields of `client-first-message`: `flag,[a=authzid],n=username,r=nonce`.
+struct ClientFirstFields<'m> {
+    /// The flag and the authorization identity as they were sent, each with its comma.
+    gs2_header: &'m str,
+    binding_flag: &'m str,
+    authzid: Option<String>,
+    /// The message after the GS2 header.
+    client_first_bare: &'m str,
+    username: String,
+    nonce: &'m str,
+}
+
+impl<'m> ClientFirstFields<'m> {
+    fn parse(message: &'m [u8]) -> Result<Self, SaslFailure> {
+        let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
+        let mut fields = message.splitn(3, ',');
+        let (Some(binding_flag), Some(authzid), Some(client_first_bare)) =
+            (fields.next(), fields.next(), fields.next())
+        else {
+            return Err(malformed("the GS2 header is not complete"));
+        };
+        let authzid = match authzid {
+            "" => None,
+            field => Some(field.strip_prefix("a=").and_then(unescape_name).ok_or(malformed("a= is malformed"))?),
+        };
+        let gs2_header = &message[..message.len() - client_first_bare.len()];
+
+        if client_first_bare.starts_with("m=") {
+            return Err(malformed("a mandatory extension is not supported"));
+        }
+        let mut rest = client_first_bare;
+        let username = take_attribute(&mut rest, 'n').and_then(unescape_name).ok_or(malformed("n= is malformed"))?;
+        let nonce =
+            take_attribute(&mut rest, 'r').filter(|nonce| is_nonce(nonce)).ok_or(malformed("r= is malformed"))?;
+        if !are_valid_extensions(rest) {
+            return Err(malformed("an extension is malformed"));
+        }
+        Ok(Self { gs2_header, binding_flag, authzid, client_first_bare, username, nonce })
+    }
+}
+
+/// The fields of `client-final-message`: `c=channel binding,r=nonce,p=proof`.
+struct ClientFinalFields<'m> {
+    /// The message before `,p=`, which the proof signs.
+    without_proof: &'m str,
+    channel_binding: Vec<u8>,
+    nonce: &'m str,
+    proof: Vec<u8>,
+}
+
+impl<'m> ClientFinalFields<'m> {
+    fn parse(message: &'m [u8]) -> Result<Self, SaslFailure> {
+        let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
+        let (without_proof, encoded_proof) = message.rsplit_once(",p=").ok_or(malformed("p= is missing"))?;
+        let mut rest = without_proof;
+        let encoded_binding = take_attribute(&mut rest, 'c').ok_or(malformed("c= is missing"))?;
+        let nonce = take_attribute(&mut rest, 'r').ok_or(malformed("r= is missing"))?;
+        if !are_valid_extensions(rest) {
+            return Err(malformed("an extension is malformed"));
+        }
+        let proof = decode_attribute(encoded_proof)?;
+        let channel_binding = decode_attribute(encoded_binding)?;
+        Ok(Self { without_proof, channel_binding, nonce, proof })
+    }
+}
+
+/// Decodes the base64 value of a SCRAM attribute. A single `=` means empty data in a SASL element, but is invalid here.
+fn decode_attribute(text: &str) -> Result<Vec<u8>, SaslFailure> {
+    match decode_base64(text) {
+        Ok(data) if !data.is_empty() => Ok(data),
+        _ => Err(malformed("not base64")),
     }
 }
 
