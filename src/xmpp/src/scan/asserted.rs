@@ -49,6 +49,7 @@ impl Envelope {
         self.strip_server_asserted_except(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
     }
 
+    /// Removes the children that only a server may assert, except those in `kept_namespaces`.
     fn strip_server_asserted_except(
         &mut self,
         is_ours: impl Fn(&Jid) -> bool,
@@ -57,12 +58,18 @@ impl Envelope {
         if !self.flags.has(Flags::SERVER_ASSERTED) {
             return Ok(0);
         }
-        let is_ours = |address: &[u8]| match unescape(address).map(|address| Jid::parse(&address)) {
-            Ok(Ok(address)) => is_ours(&address),
-            _ => true,
+        let is_our_address = |raw_value: &[u8]| match parse_address(raw_value) {
+            Some(address) => is_ours(&address),
+            None => true,
         };
         self.remove_children_by_tag(|namespace, tag, bytes| {
-            !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_ours)
+            !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_our_address)
         })
     }
+}
+
+/// Parses the raw value of an attribute as a JID.
+fn parse_address(raw_value: &[u8]) -> Option<Jid> {
+    let text = unescape(raw_value).ok()?;
+    Jid::parse(&text).ok()
 }

@@ -33,19 +33,24 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
     // The bitwise OR of all bytes stays below 0x80 as long as the name is ASCII.
     let mut ored_bytes = 0;
     loop {
-        match bytes.get(at) {
-            None => return Ok(None),
-            Some(&byte) if is_name_byte(byte) => {
-                ored_bytes |= byte;
-                at += 1;
-            }
-            // An ASCII name is valid if its first byte may start a name.
-            Some(_) if ored_bytes < 0x80 && BYTE_CLASSES[usize::from(bytes[start])] & NAME_START != 0 => {
-                return Ok(Some(at));
-            }
-            Some(_) => return check_name(&bytes[start..at]).map(|()| Some(at)),
+        let Some(&byte) = bytes.get(at) else { return Ok(None) };
+        if !is_name_byte(byte) {
+            break;
         }
+        ored_bytes |= byte;
+        at += 1;
     }
+    // An ASCII name is valid if its first byte may start a name. Every other name gets the full check.
+    let is_valid_ascii_name = ored_bytes < 0x80 && is_ascii_name_start(bytes[start]);
+    if !is_valid_ascii_name {
+        check_name(&bytes[start..at])?;
+    }
+    Ok(Some(at))
+}
+
+/// Whether a byte is an ASCII character that may start a name.
+fn is_ascii_name_start(byte: u8) -> bool {
+    BYTE_CLASSES[usize::from(byte)] & NAME_START != 0
 }
 
 /// Checks a name without a colon (`NCName`) whose bytes have all passed [`is_name_byte`].
@@ -55,7 +60,7 @@ pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
     const INVALID_CHARACTER: ScanError = ScanError::NotWellFormed("a name contains an invalid character");
     let &first = name.first().ok_or(EMPTY_NAME)?;
     if name.is_ascii() {
-        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(INVALID_NAME_START) };
+        return if is_ascii_name_start(first) { Ok(()) } else { Err(INVALID_NAME_START) };
     }
     let mut characters = as_text(name)?.chars();
     if !characters.next().is_some_and(is_name_start) {
@@ -72,15 +77,15 @@ pub(super) fn as_text(bytes: &[u8]) -> Result<&str, ScanError> {
 /// Checks character data: the text between two tags, outside CDATA sections.
 pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
     // The loop has no early exit, so that the compiler vectorizes it.
-    let mut has_special = false;
+    let mut has_control_or_non_ascii = false;
     let mut has_ampersand = false;
     let mut has_bracket = false;
     for &byte in text {
-        has_special |= !(b' '..0x80).contains(&byte);
+        has_control_or_non_ascii |= !(b' '..0x80).contains(&byte);
         has_ampersand |= byte == b'&';
         has_bracket |= byte == b']';
     }
-    if has_special {
+    if has_control_or_non_ascii {
         check_characters(text)?;
     }
     if has_bracket && memchr::memmem::find(text, b"]]>").is_some() {
@@ -98,12 +103,15 @@ pub(super) fn check_characters(bytes: &[u8]) -> Result<(), ScanError> {
         has_control |= byte < b' ' && !is_space(byte);
         maybe_noncharacter |= byte == 0xEF;
     }
-    // U+FFFE and U+FFFF. No other UTF-8 sequence contains these bytes.
-    let noncharacter = || bytes.windows(3).any(|it| it == [0xEF, 0xBF, 0xBE] || it == [0xEF, 0xBF, 0xBF]);
-    if has_control || (maybe_noncharacter && noncharacter()) {
+    if has_control || (maybe_noncharacter && contains_noncharacter(bytes)) {
         return Err(ScanError::NotWellFormed("a character that is not allowed in XML"));
     }
     Ok(())
+}
+
+/// Whether UTF-8 text contains U+FFFE or U+FFFF. No other UTF-8 sequence contains their bytes.
+fn contains_noncharacter(bytes: &[u8]) -> bool {
+    bytes.windows(3).any(|window| matches!(window, [0xEF, 0xBF, 0xBE | 0xBF]))
 }
 
 /// `Char` of XML 1.0 §2.2. Surrogates need no check, because a `char` cannot hold one.
@@ -136,24 +144,25 @@ const NAME_START: u8 = 1;
 const NAME_BYTE: u8 = 1 << 1;
 const PLAIN_VALUE_BYTE: u8 = 1 << 2;
 
+/// For each byte, the classes that it belongs to, as a combination of the three bits above.
 static BYTE_CLASSES: [u8; 256] = build_byte_classes();
 
 const fn build_byte_classes() -> [u8; 256] {
     let mut classes = [0; 256];
-    let mut byte = 0;
-    while byte < 256 {
-        let it = byte as u8;
-        let letter = it.is_ascii_alphabetic() || it == b'_';
-        if letter {
-            classes[byte] |= NAME_START;
+    let mut index = 0;
+    while index < 256 {
+        let byte = index as u8;
+        let starts_name = byte.is_ascii_alphabetic() || byte == b'_';
+        if starts_name {
+            classes[index] |= NAME_START;
         }
-        if letter || it.is_ascii_digit() || it == b'-' || it == b'.' || !it.is_ascii() {
-            classes[byte] |= NAME_BYTE;
+        if starts_name || matches!(byte, b'0'..=b'9' | b'-' | b'.') || !byte.is_ascii() {
+            classes[index] |= NAME_BYTE;
         }
-        if it.is_ascii() && it >= b' ' && !matches!(it, b'<' | b'&' | b'\'' | b'"') {
-            classes[byte] |= PLAIN_VALUE_BYTE;
+        if byte.is_ascii() && byte >= b' ' && !matches!(byte, b'<' | b'&' | b'\'' | b'"') {
+            classes[index] |= PLAIN_VALUE_BYTE;
         }
-        byte += 1;
+        index += 1;
     }
     classes
 }

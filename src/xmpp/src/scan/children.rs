@@ -55,7 +55,7 @@ fn content_without_children(
     let mut walk = ElementWalker::default();
     let mut content = Vec::with_capacity(standalone.len());
     let mut removed = 0;
-    // Where the content begins that is kept but not copied yet.
+    // The offset of the first byte that stays in the stanza and has not been copied to `content` yet.
     let mut kept_from = 0;
     // Where the current child begins, if it is to be removed.
     let mut removed_at = None;
@@ -67,7 +67,7 @@ fn content_without_children(
                 let namespace = walk.namespace(standalone, &stream);
                 let should_remove =
                     namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), standalone);
-                removed_at = should_remove.then(|| walk.token_start());
+                removed_at = if should_remove { Some(walk.token_start()) } else { None };
             }
             Step::ChildEnd => {
                 if let Some(start) = removed_at.take() {

@@ -41,7 +41,9 @@ struct ItemState {
     /// The limits in force when the item began.
     limits: Limits,
     walker: ElementWalker,
+    /// `None` until the element's start tag is complete.
     element: Option<FirstLevelElement>,
+    /// Used only if the item is the stream's end tag.
     end_tag_search: TokenEndSearch,
 }
 
@@ -149,51 +151,57 @@ impl Scanner {
         let limit = state.item_bytes_max();
         bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
         // The lengths that `read` returns include the buffered bytes, but the caller advances only the new input.
-        let error = match self.read(state, bytes) {
+        let result = match self.read(state, bytes) {
             Ok(ReadOutcome::Skip(length)) => return Ok(ReadOutcome::Skip(length - buffered_len)),
             Ok(ReadOutcome::Item(item, length)) => return Ok(ReadOutcome::Item(item, length - buffered_len)),
-            Ok(ReadOutcome::NeedMore) => check_size(bytes, limit).err(),
-            Err(error) => Some(error),
+            Ok(ReadOutcome::NeedMore) => check_size(bytes, limit),
+            Err(error) => Err(error),
         };
-        match error {
+        if result.is_ok() {
+            *input = &[];
+        } else {
             // Keep only the bytes of earlier calls, so that `abandon_item` can return them to a skipping scanner.
-            Some(_) => {
-                bytes.truncate(buffered_len);
-                *state = ItemState::new(state.limits);
-            }
-            None => *input = &[],
+            bytes.truncate(buffered_len);
+            *state = ItemState::new(state.limits);
         }
         self.buffered_item = Some(buffered_item);
-        error.map_or(Ok(ReadOutcome::NeedMore), Err)
+        result?;
+        Ok(ReadOutcome::NeedMore)
     }
 
     /// Forgets the first-level element that is incomplete or has failed, and returns its bytes from earlier calls. A
     /// call that fails leaves the element's other bytes in its input. `None` outside an open stream.
     pub(super) fn abandon_item(&mut self) -> Option<Vec<u8>> {
         let bytes = self.buffered_item.take().map(|item| item.bytes).unwrap_or_default();
-        (self.stage == Stage::Open).then_some(bytes)
+        if self.stage == Stage::Open { Some(bytes) } else { None }
     }
 
     /// Reads the item whose first byte is the first of `bytes`, a `<`.
     fn read(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
         match (self.stage, bytes) {
             (Stage::Start, [b'<']) => Ok(ReadOutcome::NeedMore),
-            (Stage::Start, [b'<', b'?', ..]) => Ok(match read_declaration(bytes)? {
-                None => ReadOutcome::NeedMore,
-                Some(length) => {
-                    self.stage = Stage::Prolog;
-                    ReadOutcome::Skip(length)
-                }
-            }),
+            (Stage::Start, [b'<', b'?', ..]) => self.skip_declaration(bytes),
             (Stage::Open, [b'<', b'/', ..]) => self.read_stream_close(state, bytes),
-            (Stage::Open, _) => match state.advance_walker(bytes, &self.stream)? {
-                None => Ok(ReadOutcome::NeedMore),
-                Some(length) => state.finish(bytes, length, &self.stream).map(|item| ReadOutcome::Item(item, length)),
-            },
+            (Stage::Open, _) => self.read_element(state, bytes),
             _ => self.read_header(state, bytes),
         }
     }
 
+    /// Checks the XML declaration, which yields no item.
+    fn skip_declaration(&mut self, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
+        let Some(length) = read_declaration(bytes)? else { return Ok(ReadOutcome::NeedMore) };
+        self.stage = Stage::Prolog;
+        Ok(ReadOutcome::Skip(length))
+    }
+
+    /// Reads a stanza or another first-level element.
+    fn read_element(&self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
+        let Some(length) = state.advance_walker(bytes, &self.stream)? else { return Ok(ReadOutcome::NeedMore) };
+        let item = state.finish(bytes, length, &self.stream)?;
+        Ok(ReadOutcome::Item(item, length))
+    }
+
+    /// Reads the stream's start tag.
     fn read_header(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
         let ItemState { walker, limits, .. } = state;
         if walker.step(bytes, &self.stream, limits)? == Step::NeedMore {
@@ -243,31 +251,35 @@ impl ItemState {
         }
     }
 
-    /// Classifies the element by its start tag.
+    /// Keeps the element's start tag, and records whether the element is a stanza.
     fn classify_element(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
-        let namespace = self.walker.namespace(bytes, stream);
-        // Only an element in the stream's content namespace can be a stanza. A standalone one may be in any of them.
-        let content = ContentNamespace::from_namespace(namespace).filter(|&content| {
-            stream.content_namespace == content || stream.content_namespace == ContentNamespace::None
-        });
-        let summary = match content {
-            None => None,
-            // `<handshake/>` (XEP-0114) is the only first-level element in the content namespace that is not a stanza.
-            Some(ContentNamespace::Component) if self.walker.tag().name.local(bytes) == b"handshake" => None,
-            Some(content) => {
-                let kind =
-                    Kind::from_name(self.walker.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
-                // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different
-                // default namespace cannot be represented that way.
-                if self.walker.scope().default_namespace(bytes, stream) != namespace {
-                    return Err(ScanError::BadNamespacePrefix);
-                }
-                Some(StanzaSummary::new(kind, content))
-            }
-        };
+        let summary = self.begin_stanza_summary(bytes, stream)?;
         self.element =
             Some(FirstLevelElement { tag: self.walker.take_tag(), content_start: self.walker.offset(), summary });
         Ok(())
+    }
+
+    /// Creates an empty summary if the start tag just read begins a stanza. `None` for any other element.
+    fn begin_stanza_summary(&self, bytes: &[u8], stream: &Stream) -> Result<Option<StanzaSummary>, ScanError> {
+        let namespace = self.walker.namespace(bytes, stream);
+        let Some(content_namespace) = ContentNamespace::from_namespace(namespace) else { return Ok(None) };
+        // Only an element in the stream's content namespace can be a stanza. A standalone one may be in any of them.
+        let is_standalone = stream.content_namespace == ContentNamespace::None;
+        if !is_standalone && content_namespace != stream.content_namespace {
+            return Ok(None);
+        }
+        let name = self.walker.tag().name.local(bytes);
+        // `<handshake/>` (XEP-0114) is the only first-level element in the content namespace that is not a stanza.
+        if content_namespace == ContentNamespace::Component && name == b"handshake" {
+            return Ok(None);
+        }
+        let kind = Kind::from_name(name).ok_or(ScanError::UnsupportedStanzaType)?;
+        // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different default
+        // namespace cannot be represented that way.
+        if self.walker.scope().default_namespace(bytes, stream) != namespace {
+            return Err(ScanError::BadNamespacePrefix);
+        }
+        Ok(Some(StanzaSummary::new(kind, content_namespace)))
     }
 
     /// Builds the item from the complete element of `length` bytes.
@@ -320,7 +332,8 @@ impl Envelope {
         let mut state = ItemState::new(LIMITS);
         let length =
             state.advance_walker(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
-        if leading_whitespace_len(&bytes[length..]) < bytes.len() - length {
+        let trailing = &bytes[length..];
+        if leading_whitespace_len(trailing) < trailing.len() {
             return Err(NOT_ONE_STANZA);
         }
         match state.finish(bytes, length, &stream)? {

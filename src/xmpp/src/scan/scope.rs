@@ -34,6 +34,7 @@ struct Binding {
     namespace: Namespace,
 }
 
+/// The value of a namespace declaration.
 #[derive(Debug)]
 enum Namespace {
     /// The raw bytes in the item.
@@ -89,6 +90,7 @@ impl Scope {
         self.resolve(tag.name, bytes, stream)
     }
 
+    /// Checks the namespace declarations of `tag`, and brings them into scope.
     fn declare_namespaces(
         &mut self,
         tag: &Tag,
@@ -127,6 +129,7 @@ impl Scope {
         Ok(namespace_ref)
     }
 
+    /// Finds the innermost declaration of `prefix`: first in the item, then in the stream header.
     fn find_declaration(&self, prefix: &[u8], bytes: &[u8], stream: &Stream) -> Option<NamespaceRef> {
         if let Some(index) = self.bindings.iter().rposition(|binding| binding.prefix.slice(bytes) == prefix) {
             return Some(NamespaceRef::Local(index));
@@ -167,7 +170,8 @@ impl Scope {
         stream: &'a Stream,
     ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let used = self.used_stream_prefixes;
-        stream.prefixes().enumerate().filter(move |(index, _)| used & (1 << index) != 0).map(|(_, declared)| declared)
+        let is_used = move |index: usize| used & (1 << index) != 0;
+        stream.prefixes().enumerate().filter(move |(index, _)| is_used(*index)).map(|(_, declaration)| declaration)
     }
 
     /// Rejects duplicate expanded attribute names. The check is quadratic in the prefixed attributes, which
@@ -181,7 +185,10 @@ impl Scope {
             let namespace_ref = self.resolve(attribute.name, bytes, stream)?;
             let namespace = self.namespace(namespace_ref, bytes, stream);
             let local = attribute.name.local(bytes);
-            if seen.iter().any(|&(other, name)| name == local && self.namespace(other, bytes, stream) == namespace) {
+            let is_duplicate = seen.iter().any(|&(seen_namespace, seen_local)| {
+                seen_local == local && self.namespace(seen_namespace, bytes, stream) == namespace
+            });
+            if is_duplicate {
                 return Err(ScanError::NotWellFormed("a duplicate attribute under two prefixes"));
             }
             seen.push((namespace_ref, local));

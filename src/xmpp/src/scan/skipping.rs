@@ -43,6 +43,7 @@ struct SkippedStanza {
     position: Position,
 }
 
+/// The kind of markup that the last skipped byte belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Position {
     Text,
@@ -88,7 +89,8 @@ impl SkippingScanner {
                 outcome => return Ok(outcome?.map(Scanned::Item)),
             },
         };
-        if !skipped.advance(input)? {
+        let has_ended = skipped.advance(input)?;
+        if !has_ended {
             self.skipped = Some(skipped);
             return Ok(None);
         }
@@ -100,15 +102,12 @@ impl SkippingScanner {
         let consumed = self.scanner.abandon_item().ok_or(error)?;
         // The longest stanza name and the byte after it are enough to recognize a stanza.
         let head: Vec<u8> = consumed.iter().chain(input).take("<presence ".len()).copied().collect();
-        let has_name = |name: &&str| {
-            let after = head.get(1..).and_then(|head| head.strip_prefix(name.as_bytes()));
-            after.and_then(<[u8]>::first).is_some_and(|&byte| is_space(byte) || byte == b'>')
-        };
-        let name = STANZA_NAMES.into_iter().find(has_name).ok_or(error)?;
+        let name = leading_stanza_name(&head).ok_or(error)?;
         let mut skipped =
             Box::new(SkippedStanza { name, error, start_tag: Vec::new(), open_elements: 0, position: Position::Text });
         // The consumed bytes are an incomplete element. If the count of tags says otherwise, skipping is not safe.
-        if skipped.advance(&mut &consumed[..])? {
+        let has_ended = skipped.advance(&mut &consumed[..])?;
+        if has_ended {
             return Err(error);
         }
         Ok(skipped)
@@ -122,6 +121,15 @@ impl SkippingScanner {
         let Ok(Some(Item::Stanza(stanza))) = item else { return None };
         Some(Envelope { from: stanza.from, to: stanza.to, id: stanza.id, ..Envelope::new(stanza.kind) })
     }
+}
+
+/// The name of the stanza whose start tag begins `head`. `None` for any other element.
+fn leading_stanza_name(head: &[u8]) -> Option<&'static str> {
+    let after_bracket = head.get(1..)?;
+    STANZA_NAMES.into_iter().find(|name| match after_bracket.strip_prefix(name.as_bytes()) {
+        Some(&[next_byte, ..]) => is_space(next_byte) || next_byte == b'>',
+        _ => false,
+    })
 }
 
 impl SkippedStanza {

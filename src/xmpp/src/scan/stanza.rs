@@ -59,6 +59,7 @@ pub(super) struct StanzaSummary {
     kind: Kind,
     content_namespace: ContentNamespace,
     flags: Flags,
+    /// The name of the first child that counts as a payload.
     payload_name: Option<Name>,
     child_count: usize,
 }
@@ -89,11 +90,9 @@ impl StanzaSummary {
         if is_payload && self.payload_name.is_none() {
             self.payload_name = Some(Name::new(namespace, as_text(name)?));
         }
-        self.flags.set(if is_content_namespace {
-            core_child_flags(name)
-        } else {
-            extension_child_flags(namespace, name)
-        });
+        let child_flags =
+            if is_content_namespace { core_child_flags(name) } else { extension_child_flags(namespace, name) };
+        self.flags.set(child_flags);
         // The scanner does not know the server's addresses, so it assumes that every address is the server's.
         if self.kind != Kind::Iq && is_server_asserted(namespace, tag, bytes, |_| true) {
             self.flags.set(Flags::SERVER_ASSERTED);
@@ -104,11 +103,9 @@ impl StanzaSummary {
     /// Whether an IQ to the client's own server is accepted without an id. iksemel binds its resource without one, and
     /// XMPP4R asks for its roster so. These requests are never routed, so no other entity sees them.
     fn may_lack_id(&self) -> bool {
-        self.content_namespace == ContentNamespace::Client
-            && self
-                .payload_name
-                .as_ref()
-                .is_some_and(|name| [ns::BIND, ns::SESSION, ns::ROSTER].contains(&&*name.namespace))
+        let Some(payload) = &self.payload_name else { return false };
+        let is_from_client = self.content_namespace == ContentNamespace::Client;
+        is_from_client && matches!(&*payload.namespace, ns::BIND | ns::SESSION | ns::ROSTER)
     }
 
     /// Builds the envelope of a stanza with this start tag and content, or its rejection.
@@ -121,35 +118,23 @@ impl StanzaSummary {
         stream: &Stream,
     ) -> Result<Item, ScanError> {
         let fields = StanzaAttributes::read(root, bytes)?;
-        let to = fields.to.as_deref().map(Jid::parse);
-        let from = fields.from.as_deref().map(Jid::parse);
-        let kind = StanzaType::from_names(self.kind.name(), fields.kind.as_deref());
-        let id: Option<Box<str>> = fields.id.map(Into::into);
-        let reject = |condition, text: &str, to: Option<Jid>, id| {
-            let kind = kind.unwrap_or(self.kind.fallback_type());
-            Ok(Item::Rejected(RejectedStanza { kind, id, to, error: StanzaError::new(condition).with_text(text) }))
+        let to = match parse_address("to", fields.to.as_deref()) {
+            Ok(to) => to,
+            Err(error) => return Ok(self.reject(fields, None, error)),
         };
-        let (to, from) = match (to.transpose(), from.transpose()) {
-            (Ok(to), Ok(from)) => (to, from),
-            (Err(error), _) => return reject(Condition::JidMalformed, &format!("to: {error}"), None, id),
-            (Ok(to), Err(error)) => return reject(Condition::JidMalformed, &format!("from: {error}"), to, id),
+        let from = match parse_address("from", fields.from.as_deref()) {
+            Ok(from) => from,
+            Err(error) => return Ok(self.reject(fields, to, error)),
         };
-        let Some(kind) = kind else {
-            return reject(Condition::BadRequest, "invalid stanza type", to, id);
+        let kind = match self.check_type(&fields) {
+            Ok(kind) => kind,
+            Err(error) => return Ok(self.reject(fields, to, error)),
         };
-        if let StanzaType::Iq(kind) = kind {
-            if id.is_none() && (to.is_some() || !self.may_lack_id()) {
-                return reject(Condition::BadRequest, "an IQ needs an id", to, id);
-            }
-            if matches!(kind, IqType::Get | IqType::Set) && self.child_count != 1 {
-                return reject(Condition::BadRequest, "an IQ get or set must have exactly one child", to, id);
-            }
-        }
         Ok(Item::Stanza(Envelope {
             kind,
             from,
             to,
-            id,
+            id: fields.id.map(Into::into),
             lang: fields.lang.map(Into::into).or_else(|| stream.lang.clone()),
             payload: self.payload_name,
             flags: self.flags,
@@ -159,6 +144,42 @@ impl StanzaSummary {
             content: Bytes::copy_from_slice(content.slice(bytes)),
         }))
     }
+
+    /// Returns the stanza's type, if it is valid and an IQ follows the rules of RFC 6120 §8.2.3.
+    fn check_type(&self, fields: &StanzaAttributes<'_>) -> Result<StanzaType, StanzaError> {
+        let Some(kind) = StanzaType::from_names(self.kind.name(), fields.kind.as_deref()) else {
+            return Err(bad_request("invalid stanza type"));
+        };
+        if let StanzaType::Iq(iq_type) = kind {
+            if fields.id.is_none() && (fields.to.is_some() || !self.may_lack_id()) {
+                return Err(bad_request("an IQ needs an id"));
+            }
+            if matches!(iq_type, IqType::Get | IqType::Set) && self.child_count != 1 {
+                return Err(bad_request("an IQ get or set must have exactly one child"));
+            }
+        }
+        Ok(kind)
+    }
+
+    /// Builds the item for an invalid stanza. `to` is its recipient, if that address is valid.
+    fn reject(&self, fields: StanzaAttributes<'_>, to: Option<Jid>, error: StanzaError) -> Item {
+        let stated_type = StanzaType::from_names(self.kind.name(), fields.kind.as_deref());
+        let kind = stated_type.unwrap_or(self.kind.fallback_type());
+        Item::Rejected(RejectedStanza { kind, id: fields.id.map(Into::into), to, error })
+    }
+}
+
+/// Parses the value of the address attribute `name`, if the stanza has that attribute.
+fn parse_address(name: &str, value: Option<&str>) -> Result<Option<Jid>, StanzaError> {
+    let Some(value) = value else { return Ok(None) };
+    match Jid::parse(value) {
+        Ok(address) => Ok(Some(address)),
+        Err(error) => Err(StanzaError::new(Condition::JidMalformed).with_text(format!("{name}: {error}"))),
+    }
+}
+
+fn bad_request(text: &str) -> StanzaError {
+    StanzaError::new(Condition::BadRequest).with_text(text)
 }
 
 /// The attributes that become fields of the envelope.
@@ -215,6 +236,7 @@ pub(super) fn declare_used_prefixes(out: &mut Vec<u8>, scope: &Scope, stream: &S
     }
 }
 
+/// The flags that a child in the stanza's own namespace sets.
 fn core_child_flags(name: &[u8]) -> Flags {
     match name {
         b"body" => Flags::BODY,
@@ -224,6 +246,7 @@ fn core_child_flags(name: &[u8]) -> Flags {
     }
 }
 
+/// The flags that a child in any other namespace sets.
 fn extension_child_flags(namespace: &str, name: &[u8]) -> Flags {
     match (namespace, name) {
         (ns::HINTS, b"store") => Flags::STORE,

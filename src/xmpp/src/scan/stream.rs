@@ -60,8 +60,8 @@ impl Stream {
     /// The prefixes bound on the header, with their namespaces.
     pub(super) fn prefixes(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         // The prefix `stream` is not stored in the list, and comes last.
-        let others = self.other_prefixes.len();
-        (0..others + usize::from(self.has_stream_prefix)).map(move |number| match self.other_prefixes.get(number) {
+        let count = self.other_prefixes.len() + usize::from(self.has_stream_prefix);
+        (0..count).map(move |index| match self.other_prefixes.get(index) {
             Some((prefix, namespace)) => (&**prefix, &**namespace),
             None => ("stream", ns::STREAM),
         })
@@ -81,14 +81,7 @@ impl Stream {
         scope: &Scope,
         bytes: &[u8],
     ) -> Result<(Self, StreamHeader), ScanError> {
-        let is_named_stream = tag.name.local(bytes) == b"stream";
-        if namespace != ns::STREAM.as_bytes() {
-            let lacks_prefix = is_named_stream && ContentNamespace::from_namespace(namespace).is_some();
-            return Err(if lacks_prefix { ScanError::BadNamespacePrefix } else { ScanError::InvalidNamespace });
-        }
-        if !is_named_stream || tag.is_self_closing {
-            return Err(ScanError::BadFormat("the first element is not <stream:stream>"));
-        }
+        check_stream_name(tag, namespace, bytes)?;
         let no_parent = Stream::default();
         let default = scope.default_namespace(bytes, &no_parent);
         let prefix_free = default == ns::STREAM.as_bytes();
@@ -100,17 +93,30 @@ impl Stream {
             None => return Err(ScanError::InvalidNamespace),
         };
         let mut stream = Self { content_namespace, prefix_free, ..Self::default() };
+        let header = stream.read_header_attributes(tag, bytes)?;
+        stream.check_inherited_size(&header)?;
+        stream.lang = header.lang.as_deref().map(Into::into);
+        let name = as_text(tag.name.span.slice(bytes))?;
+        if name != "stream:stream" {
+            stream.custom_tag_name = Some(name.into());
+        }
+        Ok((stream, header))
+    }
+
+    /// Records the prefixes that the stream's start tag declares, and returns its other attributes.
+    fn read_header_attributes(&mut self, tag: &Tag, bytes: &[u8]) -> Result<StreamHeader, ScanError> {
         let mut header =
-            StreamHeader { content_namespace: content_namespace.namespace().into(), ..StreamHeader::default() };
-        let mut others = Vec::new();
+            StreamHeader { content_namespace: self.content_namespace.namespace().into(), ..StreamHeader::default() };
+        let mut other_prefixes = Vec::new();
         for attribute in &tag.attributes {
             let value = attribute.unescaped(bytes)?.into_owned();
             match (attribute.role, attribute.name.span.slice(bytes)) {
                 (AttributeRole::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => {
-                    stream.has_stream_prefix = true
+                    self.has_stream_prefix = true;
                 }
                 (AttributeRole::DeclaresPrefix, _) => {
-                    others.push((as_text(attribute.name.local(bytes))?.into(), value.into()));
+                    let prefix = as_text(attribute.name.local(bytes))?;
+                    other_prefixes.push((prefix.into(), value.into()));
                 }
                 (AttributeRole::Attribute, b"to") => header.to = Some(value),
                 (AttributeRole::Attribute, b"from") => header.from = Some(value),
@@ -120,18 +126,33 @@ impl Stream {
                 (AttributeRole::Attribute | AttributeRole::DeclaresDefault, _) => {}
             }
         }
-        stream.other_prefixes = others.into();
+        self.other_prefixes = other_prefixes.into();
+        Ok(header)
+    }
+
+    /// Limits the header's prefixes and language, which are copied into stanzas.
+    fn check_inherited_size(&self, header: &StreamHeader) -> Result<(), ScanError> {
         let prefix_bytes: usize =
-            stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
+            self.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
         let lang_bytes = header.lang.as_ref().map_or(0, String::len);
-        if stream.prefixes().len() > HEADER_PREFIXES_MAX || prefix_bytes + lang_bytes > INHERITED_HEADER_BYTES_MAX {
+        if self.prefixes().len() > HEADER_PREFIXES_MAX || prefix_bytes + lang_bytes > INHERITED_HEADER_BYTES_MAX {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }
-        stream.lang = header.lang.as_deref().map(Into::into);
-        let name = as_text(tag.name.span.slice(bytes))?;
-        stream.custom_tag_name = (name != "stream:stream").then(|| name.into());
-        Ok((stream, header))
+        Ok(())
     }
+}
+
+/// Checks that the first tag opens a `stream` element in the stream namespace.
+fn check_stream_name(tag: &Tag, namespace: &[u8], bytes: &[u8]) -> Result<(), ScanError> {
+    let is_named_stream = tag.name.local(bytes) == b"stream";
+    if namespace != ns::STREAM.as_bytes() {
+        let lacks_prefix = is_named_stream && ContentNamespace::from_namespace(namespace).is_some();
+        return Err(if lacks_prefix { ScanError::BadNamespacePrefix } else { ScanError::InvalidNamespace });
+    }
+    if !is_named_stream || tag.is_self_closing {
+        return Err(ScanError::BadFormat("the first element is not <stream:stream>"));
+    }
+    Ok(())
 }
 
 /// Reads the XML declaration at the front of `bytes`, which starts with `<?`, and returns its length (XML 1.0 §2.8), or
@@ -139,12 +160,17 @@ impl Stream {
 pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError> {
     let length = bytes.len().min(DECLARATION_START.len());
     // A declaration begins with `<?xml` and white space. Only the bytes that have arrived are compared.
-    if bytes[..length] != DECLARATION_START[..length] || bytes.get(length).is_some_and(|&byte| !is_space(byte)) {
+    let has_other_name = bytes[..length] != DECLARATION_START[..length];
+    let has_longer_name = bytes.get(length).is_some_and(|&byte| !is_space(byte));
+    if has_other_name || has_longer_name {
         return Err(ScanError::Restricted("a processing instruction"));
     }
     let within = &bytes[..bytes.len().min(DECLARATION_BYTES_MAX)];
     match memchr::memmem::find(within, b"?>") {
-        Some(end) => check_declaration(&bytes[length..end]).map(|()| Some(end + 2)),
+        Some(end) => {
+            check_declaration(&bytes[length..end])?;
+            Ok(Some(end + "?>".len()))
+        }
         None if within.len() == DECLARATION_BYTES_MAX => Err(ScanError::Limit("bytes of the XML declaration")),
         None => Ok(None),
     }
@@ -153,11 +179,10 @@ pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError>
 /// Checks the text between `<?xml` and `?>`.
 fn check_declaration(inside: &[u8]) -> Result<(), ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("the XML declaration is malformed");
-    let (version, rest) = pseudo_attribute(inside, b"version").ok_or(MALFORMED)?;
+    let (version, mut rest) = pseudo_attribute(inside, b"version").ok_or(MALFORMED)?;
     if version != b"1.0" {
         return Err(ScanError::NotWellFormed("the version of XML is not 1.0"));
     }
-    let mut rest = rest;
     if let Some((encoding, after)) = pseudo_attribute(rest, b"encoding") {
         if !encoding.eq_ignore_ascii_case(b"UTF-8") {
             return Err(ScanError::Encoding);
@@ -173,19 +198,20 @@ fn check_declaration(inside: &[u8]) -> Result<(), ScanError> {
     if leading_whitespace_len(rest) == rest.len() { Ok(()) } else { Err(MALFORMED) }
 }
 
-/// Splits ` name = "value"` off the front.
+/// Splits ` name = "value"` off the front of `bytes`. Returns the value and the bytes after its closing quote.
 fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     let trim = |bytes: &'a [u8]| &bytes[leading_whitespace_len(bytes)..];
     if leading_whitespace_len(bytes) == 0 {
         return None;
     }
-    let after = trim(trim(bytes).strip_prefix(name)?).strip_prefix(b"=")?;
-    let (&quote, after) = trim(after).split_first()?;
+    let after_name = trim(bytes).strip_prefix(name)?;
+    let after_equals = trim(after_name).strip_prefix(b"=")?;
+    let (&quote, after_quote) = trim(after_equals).split_first()?;
     if quote != b'\'' && quote != b'"' {
         return None;
     }
-    let end = memchr::memchr(quote, after)?;
-    Some((&after[..end], &after[end + 1..]))
+    let end = memchr::memchr(quote, after_quote)?;
+    Some((&after_quote[..end], &after_quote[end + 1..]))
 }
 
 /// The size limit for the header's language and prefix declarations, because they are copied into stanzas.

@@ -39,8 +39,11 @@ impl QName {
 
     /// The prefix, or an empty slice if the name has none.
     pub(super) fn prefix(self, bytes: &[u8]) -> &[u8] {
-        // The prefix ends at the colon, one byte before the local name. Without a prefix, `max` makes the range empty.
-        &bytes[self.span.start as usize..(self.local_start.max(self.span.start + 1) - 1) as usize]
+        if !self.has_prefix() {
+            return &[];
+        }
+        let colon = self.local_start - 1;
+        Span { start: self.span.start, end: colon }.slice(bytes)
     }
 
     pub(super) fn local(self, bytes: &[u8]) -> &[u8] {
@@ -63,6 +66,7 @@ pub(super) enum AttributeRole {
     DeclaresPrefix,
 }
 
+/// An attribute or a namespace declaration of a start tag.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Attribute {
     pub(super) name: QName,
@@ -100,12 +104,12 @@ pub(super) struct Tag {
 }
 
 impl Tag {
-    /// Reads the tag whose `<` is at `at`. Returns its end offset, or `Ok(None)` if `bytes` ends first.
-    pub(super) fn read(&mut self, bytes: &[u8], at: usize, limits: &Limits) -> Result<Option<usize>, ScanError> {
+    /// Reads the tag whose `<` is at `start`. Returns its end offset, or `Ok(None)` if `bytes` ends first.
+    pub(super) fn read(&mut self, bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<usize>, ScanError> {
         self.attributes.clear();
         self.has_declarations = false;
         self.has_prefixed_attribute = false;
-        let Some(name) = read_qname(bytes, at + 1, limits)? else { return Ok(None) };
+        let Some(name) = read_qname(bytes, start + 1, limits)? else { return Ok(None) };
         self.name = name;
         let mut at = name.span.end as usize;
         loop {
@@ -128,14 +132,20 @@ impl Tag {
             }
             let Some(attribute) = read_attribute(bytes, at, limits)? else { return Ok(None) };
             at = attribute.value.end as usize + 1;
-            match attribute.role {
-                AttributeRole::Attribute => self.has_prefixed_attribute |= attribute.name.has_prefix(),
-                AttributeRole::DeclaresDefault | AttributeRole::DeclaresPrefix => self.has_declarations = true,
-            }
-            self.attributes.push(attribute);
+            self.push_attribute(attribute);
         }
         self.check_unique_names(bytes)?;
-        Ok(Some(at + 1 + usize::from(self.is_self_closing)))
+        let tag_close = if self.is_self_closing { "/>" } else { ">" };
+        Ok(Some(at + tag_close.len()))
+    }
+
+    /// Adds an attribute, and updates the flags that summarize the attributes.
+    fn push_attribute(&mut self, attribute: Attribute) {
+        match attribute.role {
+            AttributeRole::Attribute => self.has_prefixed_attribute |= attribute.name.has_prefix(),
+            AttributeRole::DeclaresDefault | AttributeRole::DeclaresPrefix => self.has_declarations = true,
+        }
+        self.attributes.push(attribute);
     }
 
     /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`]
@@ -151,6 +161,7 @@ impl Tag {
     }
 }
 
+/// Reads the qualified name at `start`. Returns `Ok(None)` if `bytes` ends first.
 fn read_qname(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<QName>, ScanError> {
     let mut local_at = start;
     let Some(mut end) = read_name(bytes, start)? else { return Ok(None) };
@@ -168,6 +179,7 @@ fn read_qname(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<QNam
     Ok(Some(QName { span: Span::new(start, end), local_start: local_at as u32 }))
 }
 
+/// Reads `name = 'value'` at `start`. Returns `Ok(None)` if `bytes` ends first.
 fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<Attribute>, ScanError> {
     let Some(name) = read_qname(bytes, start, limits)? else { return Ok(None) };
     let mut at = name.span.end as usize;
@@ -195,22 +207,24 @@ fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<
 /// Reads an attribute value. Returns its span, and whether it needs no unescaping.
 fn read_value(bytes: &[u8], start: usize, quote: u8) -> Result<Option<(Span, bool)>, ScanError> {
     let mut at = start;
-    let mut plain = true;
+    let mut is_plain = true;
     loop {
-        let plain_length = bytes[at..].iter().position(|&byte| !is_plain_value_byte(byte));
-        let Some(end) = plain_length.map(|length| at + length) else { return Ok(None) };
+        let Some(plain_length) = bytes[at..].iter().position(|&byte| !is_plain_value_byte(byte)) else {
+            return Ok(None);
+        };
+        let end = at + plain_length;
         match bytes[end] {
             byte if byte == quote => {
-                if !plain {
+                if !is_plain {
                     check_characters(&bytes[start..end])?;
                     reference::check_references(&bytes[start..end])?;
                 }
-                return Ok(Some((Span::new(start, end), plain)));
+                return Ok(Some((Span::new(start, end), is_plain)));
             }
             b'<' => return Err(ScanError::NotWellFormed("< in an attribute's value")),
             // The other kind of quote is an ordinary character here.
             b'\'' | b'"' => {}
-            _ => plain = false,
+            _ => is_plain = false,
         }
         at = end + 1;
     }

@@ -31,7 +31,8 @@ impl TokenEndSearch {
     /// The end of the CDATA section at the front of `bytes`, after its `]]>`.
     pub(super) fn find_cdata_end(&mut self, bytes: &[u8]) -> Option<usize> {
         let from = self.searched_bytes.max(CDATA_START.len());
-        let found = bytes.get(from..).and_then(|rest| memchr::memmem::find(rest, b"]]>")).map(|at| from + at + 3);
+        let unsearched = bytes.get(from..).unwrap_or_default();
+        let found = memchr::memmem::find(unsearched, CDATA_END).map(|at| from + at + CDATA_END.len());
         // The last two bytes may be the start of `]]>`.
         self.record_progress(found, bytes.len().saturating_sub(2))
     }
@@ -40,10 +41,14 @@ impl TokenEndSearch {
     pub(super) fn find_end_tag_end(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
         // Skip the leading `</`.
         let from = self.searched_bytes.max(2);
-        match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
-            Some(at) if bytes[at] == b'<' => Err(MARKUP_IN_TAG),
-            found => Ok(self.record_progress(found.map(|at| at + 1), bytes.len())),
+        let Some(distance) = memchr2(b'<', b'>', &bytes[from..]) else {
+            return Ok(self.record_progress(None, bytes.len()));
+        };
+        let at = from + distance;
+        if bytes[at] == b'<' {
+            return Err(MARKUP_IN_TAG);
         }
+        Ok(self.record_progress(Some(at + 1), bytes.len()))
     }
 
     /// Returns the offset after the `>` of the start tag at the front of `bytes`.
@@ -56,12 +61,13 @@ impl TokenEndSearch {
                 None => bytes[at..].iter().position(|byte| matches!(byte, b'<' | b'>' | b'\'' | b'"')),
             };
             let Some(found) = found else { return Ok(self.record_progress(None, bytes.len())) };
+            let delimiter = bytes[at + found];
             at += found + 1;
-            match (bytes[at - 1], self.quote) {
+            match (delimiter, self.quote) {
                 (b'<', _) => return Err(MARKUP_IN_TAG),
-                (_, Some(_)) => self.quote = None,
-                (b'>', None) => return Ok(self.record_progress(Some(at), 0)),
-                (quote, None) => self.quote = Some(quote),
+                (_closing_quote, Some(_)) => self.quote = None,
+                (b'>', None) => return Ok(self.record_progress(Some(at), at)),
+                (opening_quote, None) => self.quote = Some(opening_quote),
             }
         }
     }
@@ -91,4 +97,5 @@ pub(super) fn begins_cdata(bytes: &[u8]) -> Result<bool, ScanError> {
 }
 
 pub(super) const CDATA_START: &[u8] = b"<![CDATA[";
+const CDATA_END: &[u8] = b"]]>";
 const MARKUP_IN_TAG: ScanError = ScanError::NotWellFormed("< within a tag");

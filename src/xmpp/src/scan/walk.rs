@@ -51,6 +51,7 @@ struct OpenElement {
     outer_declaration_count: usize,
 }
 
+/// The position and the open elements of a walk through one first-level element.
 #[derive(Debug, Default)]
 pub(super) struct ElementWalker {
     /// Where the next token begins.
@@ -60,7 +61,9 @@ pub(super) struct ElementWalker {
     token_end_search: TokenEndSearch,
     open_elements: SmallVec<[OpenElement; 8]>,
     scope: Scope,
+    /// The last start tag read.
     tag: Tag,
+    /// The namespace of `tag`.
     namespace_ref: NamespaceRef,
 }
 
@@ -146,24 +149,27 @@ impl ElementWalker {
         Ok(TokenOutcome::Consumed)
     }
 
-    fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<TokenOutcome, ScanError> {
+    /// Parses the start tag at the current offset into `self.tag`. Returns its end offset, or `None` if it is
+    /// incomplete.
+    fn parse_start_tag(&mut self, bytes: &[u8], limits: &Limits) -> Result<Option<usize>, ScanError> {
         // Try to parse the tag directly, unless an earlier call has found it incomplete.
-        let mut read = Ok(None);
-        if self.token_end_search.is_at_token_start() {
-            read = self.tag.read(bytes, self.offset, limits);
+        if self.token_end_search.is_at_token_start()
+            && let Ok(Some(end)) = self.tag.read(bytes, self.offset, limits)
+        {
+            return Ok(Some(end));
         }
-        let end = match read {
-            Ok(Some(end)) => end,
-            // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the
-            // input is split.
-            _ => {
-                let Some(length) = self.token_end_search.find_start_tag_end(&bytes[self.offset..])? else {
-                    return Ok(TokenOutcome::Incomplete);
-                };
-                let truncated = ScanError::NotWellFormed("a tag ends too early");
-                self.tag.read(&bytes[..self.offset + length], self.offset, limits)?.ok_or(truncated)?
-            }
-        };
+        // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is
+        // split.
+        let Some(length) = self.token_end_search.find_start_tag_end(&bytes[self.offset..])? else { return Ok(None) };
+        match self.tag.read(&bytes[..self.offset + length], self.offset, limits)? {
+            Some(end) => Ok(Some(end)),
+            None => Err(ScanError::NotWellFormed("a tag ends too early")),
+        }
+    }
+
+    /// Reads a start tag and enters its element.
+    fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<TokenOutcome, ScanError> {
+        let Some(end) = self.parse_start_tag(bytes, limits)? else { return Ok(TokenOutcome::Incomplete) };
         if self.open_elements.len() >= limits.depth {
             return Err(ScanError::Limit("depth"));
         }
@@ -188,7 +194,8 @@ impl ElementWalker {
             return Ok(TokenOutcome::Incomplete);
         };
         let name = self.open_elements.last().ok_or(UNMATCHED_END_TAG)?.name.slice(bytes);
-        let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED_END_TAG)?;
+        let end_tag = &bytes[self.offset..self.offset + length];
+        let after_name = end_tag["</".len()..].strip_prefix(name).ok_or(UNMATCHED_END_TAG)?;
         if after_name[leading_whitespace_len(after_name)..] != *b">" {
             return Err(UNMATCHED_END_TAG);
         }
