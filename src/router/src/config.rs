@@ -43,8 +43,8 @@ pub struct QueueLimits {
     /// The accepted stanzas that a lane keeps for an unreachable shard. They arrive in one burst, which must fit an
     /// outbox.
     pub stalled_backlog: usize,
-    /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader
-    /// repeats.
+    /// The stanzas that a service entity, such as a room, may have in progress. A room's new leader sends the room's
+    /// newest 100 messages again, so this limit is below 100: the repeat then covers all that were in progress.
     pub entity_credits: usize,
     /// A session or a peer counts as behind once it has this many unconfirmed stanzas.
     pub send_window: usize,

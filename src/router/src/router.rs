@@ -45,6 +45,7 @@ pub struct Router {
     /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
     pub(crate) database_state: watch::Sender<DatabaseState>,
+    /// The new number of shards of the last automatic resharding that this router has begun, or 0.
     pub(crate) automatic_resharding: watch::Sender<u32>,
     pub(crate) sasl_pending_permits: Arc<Semaphore>,
     pub(crate) sasl_running_permits: Semaphore,

@@ -5,8 +5,9 @@
 //! room occupants. It inherits the sessions only to end them, so that their queued messages become offline messages.
 //! `meta` keeps the cluster's members.
 //!
-//! Every session ends, because every client may hold data that is gone. A new bootstrap would reuse node and group ids,
-//! under which a paused router could still send Raft messages.
+//! Every session ends, because every client may hold data that is gone. The cluster is reset and not bootstrapped
+//! again, because a bootstrap would reuse node and group ids, under which a paused router could still send Raft
+//! messages.
 
 use std::time::Duration;
 

@@ -118,6 +118,8 @@ async fn close_unassigned_replicas(
         router.unregister_replica(shard);
         // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
         host.close_group(placement.group).await;
+        // A retired group belongs to a shard from before a resharding. The new shard with the same number has other
+        // accounts, so it must not start from that group's state.
         let is_retired = placement.group.0 <= assignment.state.layout().last_retired_group;
         let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|new| new.voters == [own_node]);
         if let Some(replica) = replica
@@ -144,6 +146,8 @@ async fn open_assigned_replicas(
     let mut opening = Vec::new();
     for (&shard, &placement) in &assignment.placements {
         let Entry::Vacant(vacant) = open.entry(shard) else { continue };
+        // A new group starts from the first of these that exists: the replica that was just closed, an earlier group's
+        // data on disk, or the records that a resharding passes on.
         let mut initial_state = surviving.remove(&shard);
         if initial_state.is_none() {
             initial_state = load_surviving_state(host, assignment.own_node, placement);
@@ -422,6 +426,7 @@ async fn transfer_in_turn(router: &Router, leader: &ShardLeader, permits: &Semap
     let _permit = tokio::time::timeout(TRANSFER_QUEUE_TIMEOUT, permits.acquire()).await;
     match router.active_shard_leader(leader.shard) {
         Some(current) => transfer_shard_leadership(router.node_id(), &current).await,
+        // The leader has lost its quorum, so it cannot transfer the shard.
         None if leader.may_be_deposed() => {}
         None => leader.wait_until_forwarded().await,
     }

@@ -1,4 +1,7 @@
-//! A peer's [backlogs](crate::routing::backlog), and its users' positions in the rooms of this server.
+//! A peer's [backlogs](crate::routing::backlog), and its users' positions in the rooms of this server. The peer is
+//! another server or a component. While it is behind, its stanzas wait here instead of in the send window (`window`).
+//! An occupant's position is the id of the newest message that it has from the room's store, so the later messages can
+//! be read from there.
 //!
 //! A room's position has one entry for each of the peer's occupants, because they join at different times. It is still
 //! stored as one value, and one read of the room's store serves all of them.
@@ -58,14 +61,14 @@ pub(super) fn route_of(stanza: &Envelope) -> Option<Route> {
     Some((stanza.sender_bare_jid()?, stanza.to.clone()?))
 }
 
-/// What became of a stanza.
+/// Where a stanza for the peer goes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Placement {
-    /// It is due now.
+    /// The stanza enters the send window now.
     Window,
-    /// A backlog covers it, or the peer has it already.
+    /// A backlog covers the stanza, or the peer has it already.
     Backlog,
-    /// It must wait, but the backlogs are full.
+    /// The stanza must wait, but the backlogs are full.
     Refused,
 }
 
@@ -106,7 +109,8 @@ impl PeerBacklogs {
         self.use_position(route).is_some()
     }
 
-    /// Makes an occupant's messages begin after `id`, or continue there once it has those in its backlog.
+    /// Sets an occupant's position, so that its next message is the one after `id`. The messages that are already in
+    /// its backlog are still delivered first.
     pub(super) fn start_after(&mut self, route: &Route, id: StoredId) {
         let (room, occupant) = route;
         let room_position = self.positions.entry(room.clone()).or_default();
@@ -157,6 +161,8 @@ impl PeerBacklogs {
     /// `take_preceding_state` returns.
     pub(super) fn place_unstored(&mut self, route: &Route, stanza: &Arc<Envelope>, is_behind: bool) -> Placement {
         let backlog = self.get(route);
+        // State, such as presence, waits whenever the peer is behind, because newer state may replace it meanwhile.
+        // Other room traffic waits only behind the room's stored messages, to keep their order.
         let must_wait = if is_state(stanza) {
             is_behind || backlog.is_some()
         } else {

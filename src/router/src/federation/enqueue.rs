@@ -1,4 +1,8 @@
 //! Takes a stanza into a peer's queue: into the journal, a backlog or the window.
+//!
+//! The *journal* is the part of the queue in the database. A *backlog* holds one sender's stanzas for one recipient
+//! while the peer is behind. The *window* holds the stanzas that are sent next. A room's stored messages skip the
+//! journal: the queue keeps each occupant's *position* in the room's store, and reads the messages from there.
 
 use std::time::{Duration, Instant};
 
@@ -148,6 +152,7 @@ impl QueueTask {
             if is_old && routed.stanza.flags.has(Flags::MAYBE_DELIVERED) {
                 return routed.guard.mark_done();
             }
+            // The new position is just before this message, so that the message is the occupant's next one.
             let previous_id = direct_previous_id(&routed.stanza).unwrap_or(StoredId(id.0 - 1));
             self.backlogs.start_after(route, previous_id);
             self.positions.mark_new(route);
@@ -207,6 +212,7 @@ impl QueueTask {
         if should_slow_client {
             return Some(now + ACK_DELAY_MAX);
         }
+        // A manager would not take the stanza soon, so the sender does not wait.
         if self.is_stalled || self.is_behind() {
             return None;
         }
@@ -291,6 +297,7 @@ impl QueueTask {
                 continue;
             }
             let is_duplicate = position.is_none();
+            // A duplicate has only waited for its first copy's write. If that write failed, nothing is stored.
             let has_first_copy_failed = is_duplicate && !self.journal.contains(id);
             if has_first_copy_failed {
                 self.refuse(routed_stanza, &Condition::ResourceConstraint.into());

@@ -172,6 +172,7 @@ impl PeerQueues {
     /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an
     /// administrator opens, or that are recovered from an earlier leader count against no sender or domain.
     fn try_take_permits(&self, queue_jid: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
+        // A remote server's queue has the address `LOCAL@REMOTE`, and a component's queue only its domain.
         let is_component = queue_jid.local().is_none();
         let counts_against_quota = !is_component && !matches!(event, Event::Dial | Event::Wake);
         let mut sender = None;

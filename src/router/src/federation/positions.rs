@@ -1,4 +1,6 @@
-//! Stores a peer's positions in this server's rooms, and delivers its backlogs.
+//! Stores a peer's positions in this server's rooms, and delivers its backlogs. A position is the id of the newest
+//! message that one of the peer's occupants has from a room's store. A backlog holds the stanzas from one source, such
+//! as a room, that wait because the peer is behind.
 //!
 //! A position is saved at most once a second. The next leader continues from there, and the stream's manager skips the
 //! messages that it has written since. A position that is not used for some minutes is deleted, so that those of

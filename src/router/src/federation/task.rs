@@ -1,5 +1,8 @@
 //! The task of one peer's outbound queue. It sends batches to polling streams, asks a connection manager to connect
 //! when there is no stream, and bounces undeliverable stanzas.
+//!
+//! A connection manager holds each stream. In its first poll the stream gets a *lease*, a random number that entitles
+//! it to the queue's stanzas. Each later poll repeats the lease, acks earlier batches and asks for the next one.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -39,7 +42,7 @@ const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 /// How long a new leader waits for the poll of an existing stream. Only that stream's manager knows which stanzas it
 /// has written.
 const INHERITED_STREAM_GRACE: Duration = Duration::from_secs(1);
-/// The same if the database shows that the queue was in use.
+/// Replaces `INHERITED_STREAM_GRACE` if the database shows that the queue was in use.
 const INHERITED_QUEUE_GRACE: Duration = Duration::from_secs(5);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(5);
@@ -107,7 +110,7 @@ pub(super) struct QueueTask {
     pub(super) has_stored_queue: bool,
     /// Whether the managers take stanzas too slowly for their senders to wait.
     pub(super) is_stalled: bool,
-    /// The stanzas that have bounced, but must wait in the journal instead.
+    /// Occupants' removals from rooms that could not be sent. `drive_queue` moves them into the journal.
     to_store: Vec<Arc<Envelope>>,
     pub(super) streams: Vec<Stream>,
     pending_dial: Option<PendingDial>,
@@ -223,6 +226,8 @@ impl QueueTask {
         }
     }
 
+    /// Whether the peer is a component. A remote server's queue has the address `LOCAL@REMOTE`, and a component's queue
+    /// only its domain.
     pub(super) fn is_component(&self) -> bool {
         self.queue_jid.local().is_none()
     }
@@ -440,6 +445,7 @@ impl QueueTask {
         self.back_off();
         self.unreachable_since.get_or_insert_with(clock::monotonic_now);
         if is_permanent {
+            // The added millisecond includes the messages that were queued in the current one.
             self.bounce_queued_before = clock::now().0 + 1;
             self.bounce_backlogs(&Condition::RemoteServerNotFound.into());
         } else if self.is_unreachable() {
@@ -502,6 +508,7 @@ impl QueueTask {
             self.ticked_at = now;
             self.expire_stanzas();
             let had_overdue_senders = self.window.release_overdue(now);
+            // A stall begins when a sender's wait times out, and lasts until the window has no unsent stanzas.
             self.is_stalled = had_overdue_senders || (self.is_stalled && self.window.has_unsent());
         }
         for stanza in std::mem::take(&mut self.to_store) {

@@ -1,4 +1,7 @@
 //! The in-memory front of a peer's queue: its stanzas in order, and the stream and batch in which each was sent.
+//!
+//! A *stored* stanza is also in the journal, the queue's part in the database. An *unstored* one, such as presence,
+//! exists only here. The two kinds have separate limits.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -158,7 +161,8 @@ impl SendWindow {
         self.items.iter().rev().any(|it| !matches!(it.state, State::Sent { .. }))
     }
 
-    /// Empties the window, and returns the stanzas that no manager, store or sender has.
+    /// Empties the window, and returns the stanzas of which it has the only copy: they were not sent to a manager, are
+    /// not in the journal, and have no waiting sender that would retransmit them.
     pub(super) fn take_unsent(&mut self) -> Vec<Arc<Envelope>> {
         let unsent = std::mem::take(self).items.into_iter().filter(|it| it.state == State::Ready);
         let only_here = unsent.filter(|it| !it.is_stored() && it.sender.is_none());

@@ -58,6 +58,8 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         let wants_receipts = !router.config.is_single_node();
         let mut handle = ManagerHandle::new(manager, link.sender, wants_receipts)
             .with_version_and_counter(version, router.metrics.new_copy_counter());
+        // A manager may spread the shards over a pool of links. It names the least size that it wants, and the router
+        // raises that to its own preferred size. The welcome frame reports the result.
         let is_pooled = slot.size > 0;
         if is_pooled {
             handle.slot = PoolSlot { size: slot.size.clamp(pool_size(), POOL_SIZE_MAX), ..slot };
@@ -325,6 +327,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
                 None => router.redirect_to_leader(shard, handle, request),
             }
         }
+        // A client waits for frames whose commit was deferred, so the shard proposes its deferred commands now.
         ToRouter::Commit(shard) => {
             if let Some(leader) = router.shard_leader_in_any_phase(shard) {
                 leader.state.group.hasten();
@@ -360,8 +363,8 @@ fn answer_report(router: &Router, handle: &ManagerHandle, report: Relay) {
     handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
 }
 
-/// Answers a request for the account pages in a task. The handler limits the requests in progress. A probe needs no
-/// answer.
+/// Answers a request for the account pages in a task. The handler limits the requests in progress. Other kinds of
+/// relayed message are ignored, such as a `Probe`, which only asks whether the recipient is still there.
 fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     if request.kind != RelayKind::Request {
         return;
@@ -412,6 +415,7 @@ fn handle_inbound(
         }
         return;
     };
+    // The copy is for the next leader in a leadership transfer, which a single process never has.
     let frame_to_keep = if router.config.is_single_node() { None } else { Some(&event) };
     let arrival = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
     let is_end = matches!(event, InboundEvent::Ended(_));
@@ -425,7 +429,8 @@ fn handle_inbound(
         return handle_detached(router, session, epoch);
     }
     // The frame that ends a session has sequence number 1 if the connection manager never learned of the session, or
-    // has dropped it for hibernation.
+    // has dropped it for hibernation. In the first case the session must end although the inbox has not registered the
+    // frame. In the second case it stays resumable.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
     let is_next_frame = matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed));
     if !is_next_frame && !is_unknown_to_manager {
@@ -473,6 +478,7 @@ fn handle_announce(
         };
         return leader.submit_or_refuse(jid, AccountEvent::LostSessionAnnounced { session, manager: handle.clone() });
     }
+    // If the session hibernates and this leader has its newest state, the manager is told to drop its copy.
     let was_dropped = leader.failover.drop_from_manager(key, handle);
     if was_dropped {
         return;

@@ -1,5 +1,7 @@
 //! The task that sends the stanzas in the per-shard queues ([`Lanes`]) to their shards' leaders. Refused and lost
 //! stanzas are retransmitted in order, and bounced after a timeout.
+//!
+//! Two routers have a pool of links. Each *slot* of the pool carries some of the shards, and has its own task.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -85,7 +87,9 @@ impl Peer {
             ForwardItem::Broadcast(part) => (None, &part.stanza, part.recipients.to_vec(), part.term),
         };
         let recipient_bytes = recipients.iter().map(|it| it.as_str().len()).sum();
-        // Parts of one broadcast have the same push number. They share a frame if their flags and keys agree too.
+        // Parts of one broadcast have the same push number, the serial number of the `Lanes::push` that queued them.
+        // They share a frame if their flags and keys agree too. An item that a local leader gave back has the number 0,
+        // and never shares a frame.
         if let Some(open) = &mut self.open_frame
             && let ToOwner::Stanza { stanza: first, further_parts, .. } = &mut open.frame
             && item.push_number > 0
@@ -362,6 +366,8 @@ impl Forwarder {
         }
         let is_resolved = self.router.resolve_in_doubt(shard, now);
         self.router.relieve_if_stalled(shard, now);
+        // A message that was in flight on a lost link may have arrived. Nothing bounces until the lookup in the
+        // database has shown whether it has.
         if !is_resolved {
             return;
         }

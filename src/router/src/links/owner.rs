@@ -1,4 +1,7 @@
 //! Serves the links of routers that forward stanzas to this one.
+//!
+//! This router is the *owner* of the shards that it leads. It passes each forwarded stanza to its shard's leader, and
+//! replies `Done`, `Failed` or `NotLeader`. After `NotLeader`, the sending router retransmits the stanza.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -121,6 +124,7 @@ fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeI
     let guard = AckGuard::for_router(replies, request_number, shard, trace);
     let Some(leader) = accepting_leader(router, replies, shard, starts_retransmission) else { return };
     match leader.submit(&to, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard })) {
+        // If the leadership has ended, the event is dropped with its guard, which replies `NotLeader`.
         Ok(()) | Err(SubmitError::LeadershipEnded(_)) => {}
         // The sending router bounces the stanza, as the response to the client's frame.
         Err(SubmitError::QueueFull(work)) => {

@@ -121,6 +121,7 @@ pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
     let staying = || members.iter().filter(|member| !member.is_leaving);
     let staying_count = staying().count();
+    // An even number of voters tolerates no more failures than one voter fewer, so the count is rounded down to odd.
     let count = if staying_count > REPLICAS_PER_SHARD {
         let odd_count = if staying_count % 2 == 1 { staying_count } else { staying_count - 1 };
         odd_count.min(VOTERS_MAX)
@@ -155,8 +156,8 @@ struct Planner<'a> {
     replica_counts: BTreeMap<NodeId, usize>,
     /// How many running and planned steps each router takes part in.
     step_counts: BTreeMap<NodeId, usize>,
-    /// Whether the next move must wait for a busy router. Later moves wait too, so that the limit does not affect the
-    /// placement.
+    /// Whether the next move must wait for a router that is at its limit of concurrent steps. Later moves wait too, so
+    /// that this limit only delays the moves and does not change where shards end up.
     is_blocked: bool,
     steps: Vec<Step>,
 }
@@ -196,8 +197,8 @@ impl<'a> Planner<'a> {
 
     /// Counts a step for each of these routers, unless one of them is at its limit.
     fn try_reserve(&mut self, routers: &[NodeId]) -> bool {
-        let share = self.view.shards.len() / self.members.len().max(1);
-        let limit = STEPS_PER_ROUTER_MIN.max(share / SHARDS_PER_STEP);
+        let shards_per_router = self.view.shards.len() / self.members.len().max(1);
+        let limit = STEPS_PER_ROUTER_MIN.max(shards_per_router / SHARDS_PER_STEP);
         let are_free = routers.iter().all(|node| self.step_counts.get(node).is_none_or(|count| *count < limit));
         if are_free {
             for node in routers {

@@ -196,6 +196,7 @@ impl MetaState {
                 placement.superseded_targets.dedup();
             }),
             MetaCommand::Moved { shard, voters } => self.update_placement(shard, |placement| {
+                // The move is complete only if it has not been given another target meanwhile.
                 if placement.target_voters == voters {
                     placement.target_voters.clear();
                     placement.superseded_targets.clear();
@@ -356,7 +357,8 @@ impl MetaState {
         }
     }
 
-    /// Whether a bootstrap or a reset has created this placement's group, and not a quorum recovery.
+    /// Whether this placement's group starts without the records of service entities, such as room occupants. That is
+    /// so if a bootstrap or a reset has created the group, and not a quorum recovery.
     pub fn starts_without_entities(&self, placement: &Placement) -> bool {
         placement.generation == self.bootstrap_generation
     }

@@ -359,7 +359,7 @@ const BUSY_WRITES_PER_SECOND: usize = 40;
 /// How long a busy writer waits for more writes. The entries of one [tick](super::pacer) arrive from several leaders
 /// within about this time.
 const GROUP_COMMIT_DELAY: Duration = Duration::from_millis(6);
-/// This many queued writes are worth a sync at once.
+/// With this many queued writes, a busy writer syncs at once instead of waiting for more.
 const GROUP_COMMIT_WRITES: usize = 64;
 
 /// A batch accepts no more writes once it holds this many bytes.

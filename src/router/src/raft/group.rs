@@ -207,7 +207,7 @@ impl<M: Machine> Group<M> {
         Either::Right(self.enqueue(Some(command), super::pacer::common_deadline(delay), is_retried).await)
     }
 
-    /// Proposes the deferred commands now.
+    /// Proposes the deferred commands now: those that `propose_within` has queued, and that still wait for an entry.
     pub fn hasten(&self) {
         let (reply, _) = oneshot::channel();
         let marker = Proposal { command: None, due_at: Instant::now(), is_retried: false, reply };

@@ -261,8 +261,8 @@ impl RaftHost {
         self.inner.storage.write_identity(name, value).await
     }
 
-    /// Returns once the data has turned out to be an older copy, as from a volume snapshot. The node may have forgotten
-    /// votes too, so it answers no more requests, and must join again under a new id (D1).
+    /// Returns once this node's Raft data has turned out to be an older copy, as from a volume snapshot. The node may
+    /// have forgotten votes too, so it answers no more requests, and must join again under a new id (D1).
     pub async fn wait_for_rollback(&self) {
         self.inner.rolled_back.cancelled().await;
     }

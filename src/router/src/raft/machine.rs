@@ -144,7 +144,8 @@ impl<M: Machine> Replica<M> {
 }
 
 impl<M: Machine> State<M> {
-    /// The index of the last applied command.
+    /// The index of the last applied command. A standalone command has no log entry, so each one counts as a further
+    /// index. The index that the machine sees thus keeps growing.
     fn last_applied_index(&self) -> u64 {
         self.last_applied.map_or(0, |last| last.index()) + self.standalone_command_count
     }

@@ -78,6 +78,7 @@ async fn propose_entry<M: Machine>(
     timeout: Duration,
 ) {
     let _in_flight = pacer.start_entry();
+    // A full entry does not wait for the tick on which a busy node's groups propose together.
     if entry.has_capacity() {
         pacer.wait_for_tick().await;
     }

@@ -7,8 +7,8 @@
 //! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the
 //! other ([`LastLeaderContact::record_leader_exit`]).
 //!
-//! A refused connection counts as such an exit. If a firewall sent the refusal, two leaders overlap briefly and the
-//! newer one wins.
+//! A refused connection to the leader counts as such an exit. If a firewall sent the refusal, the old leader is still
+//! running, so two leaders overlap briefly and the newer one wins.
 //!
 //! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds.
 //! Even when triggered, it starts no election while the leader has been in contact within the lease.
@@ -84,6 +84,7 @@ pub(crate) async fn run<M: Machine>(
             ServerState::Follower | ServerState::Candidate => {
                 election_timer.remaining(&last_contact, settings.lease_duration())
             }
+            // A leader without other members sends no heartbeats, and a learner starts no elections.
             ServerState::Leader | ServerState::Learner | ServerState::Shutdown => Duration::MAX,
         };
         tokio::select! {

@@ -34,8 +34,8 @@ impl RoutedStanza {
         Self { stanza, ingress: None, guard: AckGuard::none() }
     }
 
-    /// Whether this is a message of which an earlier copy may arrive. A full queue takes it, because its bounce could
-    /// be false.
+    /// Whether this message is a retransmission, whose first copy may have been delivered. A full queue accepts such a
+    /// message anyway, because a bounce would tell the sender that a delivered message has failed.
     pub fn is_retransmitted_message(&self) -> bool {
         let Envelope { kind, flags, .. } = &*self.stanza;
         matches!(kind, StanzaType::Message(_)) && (flags.has(Flags::MAYBE_APPLIED) || flags.has(Flags::MAYBE_DELIVERED))
@@ -68,7 +68,8 @@ struct PendingFrame {
     error: OnceLock<Condition>,
 }
 
-/// Receives the bounce of a command's message, whose sender has no session to receive it.
+/// Receives the bounce of a message that an administrator's command has sent. That sender has no session to receive the
+/// bounce.
 pub struct BounceSlot {
     message: Arc<Envelope>,
     bounce: OnceLock<Envelope>,

@@ -1,4 +1,5 @@
-//! The stanzas of one source that a recipient has yet to get, because it is behind.
+//! The stanzas that a recipient has yet to get from one source, such as a room or a contact. They wait here because the
+//! recipient is *behind*: it takes stanzas more slowly than they arrive.
 //!
 //! Sessions, other servers and components all use this queue, so a stanza's fate depends on its class and not on its
 //! recipient:
@@ -64,6 +65,8 @@ pub fn is_stored_room_message(stanza: &Envelope) -> bool {
 /// Whether the sender's next stanza of the same kind supersedes this one: presence, a chat state, or a read marker in a
 /// room.
 pub fn is_state(stanza: &Envelope) -> bool {
+    // A client waits for the whole response to a join, and a stanza with a stored id advances the recipient's position
+    // in the room's store. So neither may be replaced.
     if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.stored_id() > 0 {
         return false;
     }
@@ -202,8 +205,9 @@ impl Backlog {
         self.length_after_compaction = self.len();
     }
 
-    /// Makes the stored messages continue after `position`, which is the newest one that the recipient turns out to
-    /// have.
+    /// Makes the backlog's stored messages start after `position`, the id of the newest message that the recipient has
+    /// reported. The first range then starts there. If a held message comes first, a range is inserted for the gap
+    /// before it.
     pub fn start_at(&mut self, position: StoredId) {
         for (index, entry) in self.entries.iter_mut().enumerate() {
             match entry {

@@ -4,8 +4,8 @@
 //! and returns when the connection managers have all resulting stanzas. Meanwhile further stanzas stay unacknowledged,
 //! which slows only their senders.
 //!
-//! Credits belong to the source and not to each destination. A room could not skip a slow destination anyway, and this
-//! also covers the database and the managers' links.
+//! Credits are counted per sending entity, and not per destination. A room could not skip a slow destination anyway,
+//! and a limit at the sender also protects the database and the managers' links.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
-/// If no credit returns for this long, the entity may take a whole further allowance of credits. So an unreachable
-/// recipient slows it, but cannot stop it.
+/// If no credit returns for this long, the entity's taken credits stop counting against its limit. So an unreachable
+/// recipient slows the entity, but cannot stop it.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The credits that a shard's entities are using.

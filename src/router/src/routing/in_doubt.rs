@@ -21,7 +21,8 @@ use super::{ForwardItem, RoutedStanza, RouterCore};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 const LOOKUP_ENTRIES_MAX: u32 = 10_000;
-/// A stored message leaves the queue after this time, while its recipient would still deduplicate it.
+/// A message that the lookup has found in the store is dropped from the queue after this time. A later retransmission
+/// could fall outside the recipient's deduplication window.
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Belongs to no shard, so that the lookup fences no leader.
 const NO_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
@@ -72,6 +73,7 @@ impl RouterCore {
 
     /// Fills each message's slot with whether its recipient's store has it. A failed lookup counts as not stored.
     async fn look_up(self: Arc<Self>, lookups: Lookups) {
+        // The bootstrap generation is part of each stored message's deduplication key.
         let generation = match self.meta_group() {
             Some(meta) => meta.read(|machine| machine.0.bootstrap_generation()),
             None => 0,

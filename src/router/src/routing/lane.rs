@@ -33,8 +33,8 @@ pub struct Lane<T> {
     non_blocking_in_flight: BTreeMap<u64, T>,
     /// The refused items, by frame number. They return to `queued` once nothing is in flight.
     refused_items: BTreeMap<u64, T>,
-    /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of
-    /// the retransmission.
+    /// The routers that have refused an item. Such a router also refuses the shard's later frames, to keep their order,
+    /// until a frame carries the *restart flag*, which marks the start of the retransmission.
     refused_by: SmallVec<[NodeId; 1]>,
 }
 

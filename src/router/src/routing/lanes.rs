@@ -35,7 +35,7 @@ pub struct Lanes {
     drained_signal: Notify,
     /// The number of frames given to local leaders so far, from which the next frame's number follows.
     local_frames_sent: AtomicU64,
-    /// One for each link of a pool.
+    /// One for each slot in the pool of links between two routers. A shard always uses the same slot.
     forwarders: Vec<ForwarderQueue>,
     /// The sender and recipient of each presence probe that waits for congestion to end.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,

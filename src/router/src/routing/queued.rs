@@ -30,10 +30,11 @@ pub enum Doubt {
 #[derive(Debug)]
 pub struct QueuedForward {
     pub forward: ForwardItem,
-    /// Orders the items of all lanes. The parts of one broadcast share it. 0 for an item that a local leader has given
-    /// back.
+    /// The serial number of the `Lanes::push` that queued the item, which orders the items across lanes. The parts of
+    /// one broadcast share it. 0 for an item that a local leader has given back.
     pub push_number: u64,
-    /// Whether the item results from accepted work, so that no sender would see its failure. It does not time out.
+    /// Whether the item results from a stanza that the server has already accepted, as a room's broadcast does. No
+    /// sender would see its failure, so it does not time out.
     pub is_accepted: bool,
     /// Marks the item for removal from a [stalled lane](super::stalled).
     pub is_discarded: bool,
@@ -104,7 +105,9 @@ impl QueuedForward {
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn mark_requeued(&mut self) {
         match &mut self.forward {
-            // Of the broadcasts, only those to accounts get the flag.
+            // `MAYBE_APPLIED` tells the recipient that it may have carried out part of this request already. A
+            // broadcast is a request only if it has `TO_ACCOUNTS`. Any other one is just delivered, and `mark_sent` has
+            // marked it as a possible duplicate.
             ForwardItem::Broadcast(broadcast) if !broadcast.stanza.flags.has(Flags::TO_ACCOUNTS) => {}
             ForwardItem::Single(RoutedStanza { stanza, .. }) | ForwardItem::Broadcast(Broadcast { stanza, .. }) => {
                 Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);

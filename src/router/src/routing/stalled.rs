@@ -1,4 +1,5 @@
-//! Bounds the accepted stanzas in a lane whose shard is unreachable.
+//! Bounds the accepted stanzas in a lane, the queue to one shard's leader, while that shard is unreachable. A stanza is
+//! *accepted* if it cannot be bounced to a client any more, such as a room's broadcast. It therefore never times out.
 //!
 //! The senders of these stanzas stop waiting, and the stanzas stay queued as the lane's *backlog*. If the backlog grows
 //! too long, the lane first drops the stanzas that a later one makes up for: stored messages, which the recipients then
@@ -67,6 +68,8 @@ enum Source {
 
 /// The series that a broadcast belongs to. `None` if no later broadcast can make up for this one.
 fn source_of(stanza: &Envelope) -> Option<Source> {
+    // A client needs the whole response to a join. A broadcast to a domain does not list its recipients, so they cannot
+    // be compared with those of a later one.
     if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.flags.has(Flags::TO_DOMAIN) {
         return None;
     }

@@ -52,7 +52,7 @@ impl RouterCore {
         let active_only = false;
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, active_only) } else { None };
         let Some(leader) = leader else { return self.queue_forward(shard, forward) };
-        // A single-process server has no other router to forward to.
+        // In a cluster the lane keeps a copy, to retransmit it if the shard moves. A single process needs no copy.
         let forward =
             if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
         match forward {
@@ -151,6 +151,8 @@ impl RouterCore {
         if self.lanes.is_congested() {
             return self.lanes.defer_probe(from.into(), to.into());
         }
+        // `MAYBE_APPLIED` marks the probe as the server's own request for state that may have been missed. A contact
+        // then does not answer with `unsubscribed`, and a room also sends its newest message.
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(from).with_to(to);
         self.route(RoutedStanza {
             stanza: Arc::new(Envelope { flags: Flags::MAYBE_APPLIED, ..probe }),
@@ -209,6 +211,7 @@ impl RouterCore {
             StanzaType::Message(kind) => kind == MessageType::Groupchat && !stanza.is_ephemeral(),
             StanzaType::Presence(_) | StanzaType::Iq(_) => true,
         };
+        // A feed's subscriber needs no error, because its shard detects the gap and fills it from the store.
         if is_missed && self.is_from_service(stanza) && !stanza.flags.has(Flags::FEED) {
             for to in recipients.iter().filter(|to| to.is_full()) {
                 self.bounce(&stanza.clone().with_to(to.clone()), &Condition::RecipientUnavailable.into());

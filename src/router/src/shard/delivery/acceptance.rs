@@ -1,4 +1,9 @@
 //! Registers a session's inbound frames, and tells its manager which are processed and which are accepted.
+//!
+//! A frame is *finished* when all work that it has caused is done. It is *accepted* once it and all earlier frames are
+//! finished, and their changes to the session are committed through Raft. The manager keeps each frame until then, to
+//! retransmit it to a new leader. A session is *announced* once its manager has reported the session's sequence numbers
+//! to this leader.
 
 use vesta_engine::SessionKey;
 use vesta_wire::attach::InboundEvent;

@@ -1,4 +1,5 @@
-//! The [backlogs](crate::routing::backlog) of one session that is behind, by source.
+//! The [backlogs](crate::routing::backlog) of one session that is *behind*: its client reads too slowly or is away, so
+//! stanzas wait outside the outbox. There is one backlog for each source, such as a room or a contact.
 //!
 //! The backlogs exist only in this leader's memory. The session's replicated record
 //! ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)) therefore says that they exist, and names the rooms for which they
@@ -28,9 +29,10 @@ const ENTRIES_MAX: usize = 100_000;
 const BYTES_MAX: usize = 16 << 20;
 /// The most bytes of room traffic that a hibernating session holds.
 const HIBERNATING_ROOM_BYTES_MAX: usize = 16 << 10;
-/// A recount that finds at most this many bytes drops nothing. The margin keeps the next stanzas from causing another.
+/// `limit_room_traffic` drops nothing if its exact count finds at most this many bytes. The margin below the limit
+/// keeps the next few stanzas from causing another count.
 const HIBERNATING_ROOM_BYTES_TARGET: usize = HIBERNATING_ROOM_BYTES_MAX * 3 / 4;
-/// Marks a room in the replicated record whose stanzas are dropped, and not just held.
+/// Precedes a room in the replicated record if some of its stanzas are already lost, and not just held in memory.
 const DROPPED_PREFIX: char = '/';
 
 /// Why a room must remove the session, now or after a leader change. The variants are ordered by rising severity.
@@ -63,7 +65,8 @@ pub(super) struct SessionBacklogs {
     losses: BTreeMap<BareJid, Loss>,
     /// An upper bound on the bytes of held room traffic: the last exact count, plus the bytes added since.
     room_bytes_at_most: usize,
-    /// Whether the session was behind under an earlier leader, and has not asked its rooms and contacts yet.
+    /// Whether the session was behind under an earlier leader, and this leader has not yet asked its rooms and contacts
+    /// to send their state again.
     pub(super) is_inherited: bool,
     /// Whether the session's checkpoint has left out stanzas without saying which.
     pub(super) may_lack_messages_of_any_room: bool,

@@ -1,5 +1,9 @@
-//! Moves a session's backlogs into its outbox as fast as its client takes stanzas. The leader runs the
-//! [steps](CatchUpAction::Step).
+//! Moves a session's backlogs into its outbox as fast as its client takes stanzas. The backlogs hold the stanzas that
+//! had to wait because the client was slow or away.
+//!
+//! The leader polls `catch_up_actions`, and runs each due [step](CatchUpAction::Step) in the account's queue. A step
+//! calls `advance_backlogs` and `finish_step`, and then saves the session's *replicated record*. That record tells the
+//! next leader that the session is behind, and in which rooms it would lack messages.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,10 +25,11 @@ use crate::routing::backlog::is_stored_room_message;
 
 /// How long a client that is behind may confirm nothing while it leaves an ack request unanswered.
 const UNRESPONSIVE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The same for any other client. Without stream management, only a completed write shows progress, and one write can
-/// be large.
+/// How long any other client that is behind may confirm nothing. Without stream management, only a completed write
+/// shows progress, and one write can be large.
 const STALL_TIMEOUT: Duration = Duration::from_secs(180);
-/// How long a client must keep up before its replicated record says so. That saves Raft entries while it alternates.
+/// How long a client must keep up before its replicated record is removed. The delay saves Raft entries for a client
+/// that repeatedly falls behind and catches up.
 const CAUGHT_UP_DELAY: Duration = Duration::from_secs(5);
 
 /// The numbers of the sessions whose backlogs may need an action.

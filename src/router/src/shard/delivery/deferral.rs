@@ -1,4 +1,8 @@
 //! Decides whether a stanza enters a session's outbox now, or waits in its [backlogs](super::backlogs).
+//!
+//! Stanzas wait while the session is *behind*: it hibernates, or its client has too many unconfirmed stanzas. Of a
+//! room's stored messages, the backlog keeps only the ids. State, such as presence, is held so that newer state can
+//! replace it. Chat messages to the account and IQs do not wait.
 
 use std::sync::Arc;
 
@@ -13,15 +17,15 @@ use super::mailbox::Mailbox;
 use super::outbox::SendWindow;
 use crate::routing::backlog::{Backlog, is_room_traffic, is_state, is_stored_room_message};
 
-/// A detached session is behind from this many unconfirmed stanzas on, so that a phone takes few of them into its
-/// hibernation.
+/// A detached session counts as behind once it has this many unconfirmed stanzas. The number is low, so that the outbox
+/// is small if the session later hibernates.
 const DETACHED_WINDOW_STANZAS: usize = 32;
 
 /// What the delivery needs to know about the cluster.
 pub trait SourceInfo: Send + Sync {
     /// Whether the messages of this domain's entities can be read from their stores.
     fn replays_messages(&self, domain: &str) -> bool;
-    /// Whether every router would read them for a session that it inherits.
+    /// Whether every router's release reads missed messages from those stores for a session that it takes over.
     fn all_routers_catch_up(&self) -> bool;
 }
 
@@ -40,7 +44,7 @@ enum Placement {
     Drop,
 }
 
-/// Whether a stanza is one of the last published items that a login brings from every contact.
+/// Whether a stanza is a contact's last published item (XEP-0163), which a login fetches from every contact.
 fn is_last_item(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.flags.has(Flags::BULK)
 }
@@ -128,6 +132,8 @@ impl Mailbox {
         if self.hibernation.is_some() || has_range {
             return Placement::Hold;
         }
+        // Only a room's messages may be dropped. Its presence and its response to a join still enter a nearly full
+        // outbox.
         let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.flags.has(Flags::JOIN_RESPONSE);
         if is_message && self.outbox.is_nearly_full(window) { Placement::Drop } else { Placement::Outbox }
     }

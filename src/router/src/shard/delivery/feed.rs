@@ -1,5 +1,8 @@
 //! A session's position in the [feeds](vesta_engine::feed) that its account subscribes to, and in the rooms that it has
 //! joined.
+//!
+//! The position is the session's *high-water mark* for that source: the id of the newest message that it has. Each
+//! message names its predecessor's id, so a lower mark reveals a gap.
 
 use std::sync::Arc;
 
@@ -37,8 +40,10 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.inbox.is_some())
     }
 
-    /// Whether a session keeps up, and is known to have every message that precedes a feed message. An announcement
-    /// passes only if the session has the announced message, so that the outbox skips it as a duplicate.
+    /// Whether a session keeps up, and is known to have every message that precedes a feed message.
+    ///
+    /// Some feed messages only announce the id of their source's newest message, and no client may get them. For those
+    /// the session must have the announced message itself, so that the outbox skips the announcement as a duplicate.
     pub fn is_ready_for(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let Some(entry) = BroadcastEntry::from_envelope(stanza) else { return true };
         let needed = if is_announcement(stanza) { entry.stored_id } else { previous_id(stanza).0 };

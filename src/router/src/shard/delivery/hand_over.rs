@@ -109,6 +109,8 @@ impl ShardDelivery {
             inbound_sent_up_to,
             ..
         } = progress;
+        // If the manager has not announced the session to this leader yet, the snapshot takes the announcement's place.
+        // Otherwise the manager's state is newer, and the snapshot only supplies the missing stanzas.
         let mut released = ReleasedGuards::new();
         let is_unannounced = mailbox.inbox.is_none();
         if is_unannounced {
@@ -124,6 +126,7 @@ impl ShardDelivery {
             .inbox
             .get_or_insert_with(|| Inbox::for_inherited_session(inbound_accepted_up_to, inbound_sent_up_to));
         let to_process = register_handed_over_frames(inbox, inbound_accepted_up_to, unaccepted_frames);
+        // `prepare_snapshot` has put the held stanzas into the outbox, so they move back into the backlogs.
         if is_unannounced && mailbox.hibernation.is_some() {
             mailbox.backlogs_mut().mark_handed_over();
             released.extend(self.empty_outbox_into_backlogs(key, mailbox));
@@ -142,8 +145,8 @@ fn register_handed_over_frames(
     accepted_up_to: Sequence,
     unaccepted_frames: Vec<InboundEvent>,
 ) -> Vec<(Sequence, InboundEvent)> {
-    // The earlier leader finished these frames, but its ack may not have reached the connection manager. A placeholder
-    // stands in for each of them.
+    // The earlier leader finished these frames, but its ack may not have reached the connection manager. The inbox
+    // needs frames without a gap, so `Rejected(None)`, which causes no work, stands in for each of them.
     let finished_numbers = inbox.received_up_to().0 + 1..=accepted_up_to.0;
     let finished = finished_numbers.map(|number| (number, InboundEvent::Rejected(None)));
     let unaccepted = (accepted_up_to.0 + 1..).zip(unaccepted_frames);

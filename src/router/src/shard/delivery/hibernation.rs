@@ -1,5 +1,9 @@
-//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and is always
-//! [behind](super::deferral).
+//! The mailbox of a *hibernating* session: a detached session that stays resumable for days, and that no connection
+//! manager holds. The mailbox has no link, ignores the old stream's frames, and is always [behind](super::deferral).
+//!
+//! When hibernation begins, room traffic moves from the outbox into the backlogs, where a stored message takes only its
+//! id. The remaining unacked stanzas go into the session's *checkpoint*, the replicated copy of its stream management
+//! state, from which a later leader can resume it.
 
 use std::sync::Arc;
 
@@ -56,6 +60,7 @@ impl ShardDelivery {
     fn begin_hibernation(&self, key: SessionKey, mailbox: &mut Mailbox) -> ReleasedGuards {
         mailbox.unlink_manager(self.id(key.number));
         mailbox.hibernation = Some(Hibernation::default());
+        // A session whose outbox has overflowed hibernates instead of ending, so it no longer counts as a slow reader.
         mailbox.is_overflowing = false;
         mailbox.slow_reader_marker = None;
         let mut released = mailbox.detach();

@@ -1,7 +1,8 @@
 //! Tracks which of a session's inbound frames have arrived and which are done.
 //!
-//! Frames arrive in order and without gaps, but finish in any order. The manager is told the longest finished prefix,
-//! and keeps the rest to retransmit if this router is lost.
+//! Frames arrive in order and without gaps, but finish in any order. A frame is *accepted* once it and all earlier ones
+//! are finished, and their changes to the session are committed. The manager is told the last accepted frame, and keeps
+//! the later ones to retransmit them if this router is lost.
 
 use std::collections::VecDeque;
 

@@ -11,13 +11,14 @@ use super::ShardDelivery;
 use super::mailbox::Mailbox;
 use super::outbox::SendWindow;
 
-/// The most bytes in all queues of one account. Beyond that, a session with a backlog ends when it gets another stanza.
+/// The most bytes in all queues of one account. Beyond that, a session whose own queues hold at least
+/// `BACKLOG_THRESHOLD_BYTES` ends when it gets another stanza.
 const ACCOUNT_OUTBOX_BYTES_MAX: usize = 16 << 20;
 /// The queue size from which a session counts as having a backlog. The account limit never ends a session below it.
 const BACKLOG_THRESHOLD_BYTES: usize = 512 << 10;
 
-/// Marks a session whose outbox is beyond its window. Each such session holds a clone, so the reference count shows
-/// without a lock whether a shard has any.
+/// Marks a *slow reader*: a session with more unconfirmed stanzas than its send window allows. Each such session holds
+/// a clone, so the reference count shows without a lock whether a shard has any.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowReaderMarker(Arc<()>);
 
@@ -26,6 +27,8 @@ impl Mailbox {
         self.outbox.size_bytes() + self.backlogs.as_ref().map_or(0, |backlogs| backlogs.size_bytes())
     }
 
+    /// Whether the outbox and the deferred stanzas (`backlogs`) together are large enough for the account limit to
+    /// apply.
     pub(super) fn has_backlog(&self) -> bool {
         self.size_bytes() >= BACKLOG_THRESHOLD_BYTES
     }

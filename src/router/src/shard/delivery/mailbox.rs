@@ -1,4 +1,7 @@
 //! One session's inbox, outbox and link to its connection manager.
+//!
+//! A new leader knows nothing of a session's queues until the manager *announces* the session, that is, reports its
+//! sequence numbers and the messages that it already has.
 
 use std::sync::Arc;
 
@@ -19,8 +22,8 @@ use crate::routing::AckGuard;
 use crate::routing::backlog::{is_room_traffic, is_state};
 use crate::routing::managers::ManagerHandle;
 
-/// The count of other recipients for a stanza that this session need not reroute when it ends. Any count above 0 would
-/// do.
+/// A value for `other_recipient_count` that keeps a stanza from being rerouted when the session ends. Only a stanza
+/// with the count 0 is rerouted, so any higher count would do.
 const NOT_REROUTED: usize = 1;
 
 /// Whether the shard holds a stream management checkpoint of the session.

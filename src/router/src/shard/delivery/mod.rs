@@ -231,6 +231,8 @@ impl ShardDelivery {
     ) -> ReleasedGuards {
         let mut released = mailbox.record_received_messages(&progress.received_messages, progress.high_water_marks);
 
+        // The link's writer sends the stanzas that the manager lacks. It is told so only if it is not draining this
+        // session already.
         let is_already_draining = mailbox.is_lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
         released
             .extend(mailbox.outbox.resynchronise(progress.outbound_received_up_to, progress.outbound_delivered_up_to));
@@ -316,6 +318,8 @@ impl ShardDelivery {
         for mailbox in sessions.values_mut().filter(|mailbox| mailbox.uses_link(link)) {
             mailbox.link = None;
             mailbox.is_lagging = false;
+            // A detached session may stay without a manager for long, so senders keep waiting only for the messages
+            // that the shard can replicate.
             if mailbox.is_detached {
                 released.extend(mailbox.outbox.release_unreplicable_guards());
             }
@@ -362,11 +366,13 @@ impl ShardDelivery {
         complete_guards(released);
     }
 
-    /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get
-    /// them too. Counts that session as a further holder of each message.
+    /// Returns the messages to the bare JID that are only in the outboxes of these detached sessions, without
+    /// duplicates, so that another session can get them too. Counts that session as a further recipient of each
+    /// message.
     pub fn copy_messages_for_other_session(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
+        // For each message, how many of these sessions have it in their outboxes.
         let mut holders: MapByMessagePointer<usize> = MapByMessagePointer::new();
         for Mailbox { outbox, .. } in keys.iter().filter_map(|key| sessions.get(&key.number)) {
             for stanza in outbox.sent_stanzas().chain(outbox.unsent_stanzas()).filter(|stanza| is_to_bare_jid(stanza)) {
@@ -474,15 +480,15 @@ fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
 }
 
 /// Merges another session's messages into `shared`, each once, keeping both orders (P3).
-fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
+fn merge_messages(shared: &mut Vec<Arc<Envelope>>, added: Vec<Arc<Envelope>>) {
     let positions: MapByMessagePointer<usize> =
         shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
     let mut others = std::mem::take(shared).into_iter();
     // How many messages of `others` are back in `shared`.
     let mut taken = 0;
-    // The messages that only `mailbox` has. They are inserted before the next message that both lists have.
+    // The messages that only `added` has. They are inserted before the next message that both lists have.
     let mut unique = Vec::new();
-    for stanza in mailbox {
+    for stanza in added {
         match positions.get(&Arc::as_ptr(&stanza)) {
             Some(position) if *position >= taken => {
                 shared.extend(others.by_ref().take(position - taken));

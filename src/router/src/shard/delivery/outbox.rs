@@ -4,6 +4,8 @@
 //! cumulatively. After a leader change they are unknown until the manager announces the session.
 //!
 //! Until a manager has a stanza, its [`AckGuard`] stays here, so that the sender retransmits it if this leader is lost.
+//!
+//! A *placeholder* takes the place of a sent stanza that was dropped, so that the later stanzas keep their numbers.
 
 mod placeholders;
 #[cfg(test)]
@@ -28,8 +30,8 @@ pub const OUTBOX_BYTES_MAX: usize = 8 << 20;
 /// The hard limits, up to which an overflowed outbox still keeps stanzas so that they can be rerouted.
 const HARD_LIMIT_STANZAS: usize = OUTBOX_STANZAS_MAX * 6 / 5;
 const HARD_LIMIT_BYTES: usize = OUTBOX_BYTES_MAX * 3 / 2;
-/// The bytes from which a session is behind. The limits for refusals stay below the 4 MiB that a manager buffers for a
-/// client.
+/// The unconfirmed bytes from which a session is behind. `is_nearly_filled_by` and `is_nearly_full` use multiples of
+/// this value, which stay below the 4 MiB that a manager buffers for a client.
 const WINDOW_BYTES: usize = 2 << 20;
 
 /// The number of unconfirmed stanzas from which a session is behind.
@@ -77,6 +79,7 @@ fn count_up_to(first: u64, last: Sequence) -> u64 {
 /// Whether a manager's announcement shows that a queued stanza is a duplicate, or a delayed broadcast from an earlier
 /// leader. `entries` and `high_water_marks` are from that announcement.
 fn is_already_at_manager(stanza: &Envelope, entries: &ReceivedMessages, high_water_marks: &HighWaterMarks) -> bool {
+    // A client waits for the whole response to a join, so a duplicate is better than a missing part.
     if stanza.flags.has(Flags::JOIN_RESPONSE) {
         return false;
     }
@@ -367,6 +370,7 @@ impl Outbox {
     /// `delivered`. Later stanzas are sent again.
     pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> ReleasedGuards {
         let mut released = self.confirm_up_to(delivered);
+        // An inherited outbox has no numbers yet. Its stanzas are all unsent, so they follow the manager's last one.
         let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
         self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
         let received_count = count_up_to(first, received);
@@ -387,6 +391,7 @@ impl Outbox {
     ) -> ReleasedGuards {
         self.seen_messages.merge(entries);
         let was_announced_before = self.first_sequence.is_some();
+        // Only stanzas that were queued before the first announcement can be undetected duplicates.
         if was_announced_before {
             return ReleasedGuards::new();
         }
@@ -428,7 +433,8 @@ impl Outbox {
         self.seen_messages.without_ids(&undelivered).with_unstored_dedup_keys(unstored)
     }
 
-    /// Whether some unacked stanzas are only at the manager.
+    /// Whether some unacked stanzas are only at the manager, because an earlier leader sent them and `restore` has not
+    /// added them yet.
     pub fn is_incomplete(&self) -> bool {
         self.first_sequence.is_some_and(|first| first > self.delivered_up_to.saturating_add(1))
     }
@@ -528,7 +534,8 @@ impl Outbox {
         self.delivered_up_to = 0;
     }
 
-    /// The stanzas that were not sent or may not have arrived, oldest first.
+    /// The stanzas that were not sent or may not have arrived, oldest first. A sent stanza has a guard here only if its
+    /// link was lost or its manager refused it.
     pub fn into_unreceived(self) -> Vec<UnconfirmedStanza> {
         let sent = self.sent_count;
         let unreceived = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());

@@ -1,4 +1,6 @@
 //! Confirms that stanzas have reached their sessions' managers.
+//!
+//! A manager confirms the stanzas on a link with *receipts*. Until then, this leader may have the only copy.
 
 use std::sync::Arc;
 
@@ -30,7 +32,7 @@ impl ShardDelivery {
         true
     }
 
-    /// Those of `sessions` that are not abandoned, or `eligible` if all of them are.
+    /// Those of `sessions` that are attached or still have a manager, or `eligible` if there are none.
     fn reachable_sessions_or_fallback(&self, sessions: &[SessionKey], eligible: &[SessionKey]) -> Vec<SessionKey> {
         let reachable: Vec<_> = sessions.iter().copied().filter(|key| !self.is_abandoned(*key)).collect();
         if reachable.is_empty() { eligible.to_vec() } else { reachable }

@@ -42,6 +42,7 @@ impl Mailbox {
                 backlogs.start_at(marks);
             }
         }
+        // A checkpoint from an older release does not say which rooms' messages it has left out.
         if is_hibernating && self.outbox.may_omit_unnamed_room_messages(delivered) {
             self.backlogs_mut().may_lack_messages_of_any_room = true;
         }
@@ -176,6 +177,7 @@ impl ShardDelivery {
     /// stale.
     pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
         let mut sessions = self.mailboxes.lock();
+        // Without a mailbox, the session or the leadership has ended, and no manager has made the checkpoint stale.
         let Some(mailbox) = sessions.as_mut().and_then(|all| all.get_mut(&key.number)) else { return true };
         if mailbox.link.is_some() {
             return false;

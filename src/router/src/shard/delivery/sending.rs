@@ -128,6 +128,8 @@ impl ShardDelivery {
             mark_overflowing(key, mailbox, follow_up);
             return false;
         }
+        // No manager will confirm a hibernating session's message, so the caller must replicate it to release the
+        // sender.
         if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::from_account_message(stanza).is_some() {
             follow_up.hibernating_sessions.push(key);
         }
@@ -154,7 +156,7 @@ impl ShardDelivery {
         if backlogs.is_full() {
             mark_overflowing(key, mailbox, follow_up);
         }
-        // The state that precedes the stanza may have entered the outbox.
+        // `Mailbox::try_defer` may have moved the source's held stanzas into the outbox, so start sending those.
         mailbox.start_draining(self.id(key.number));
         is_deferred
     }
@@ -170,6 +172,7 @@ impl ShardDelivery {
             }
             return is_duplicate;
         }
+        // A client waits for the whole response to a join, so a duplicate is better than a missing part.
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }

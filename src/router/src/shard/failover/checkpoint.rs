@@ -54,8 +54,9 @@ impl Failover {
             let records = state.all_records().filter(|it| unlinked_managers.contains(&&it.manager));
             records.map(|it| it.session.key).collect()
         });
-        // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard.
-        // The next leader refreshes presence.
+        // A checkpoint needs a session without frames in progress. A client's presence frame stays in progress until a
+        // manager has the presence that the server reflects to the session, which cannot happen without a link. So
+        // release those ack guards. The next leader refreshes presence.
         for key in &unlinked_sessions {
             self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral());
         }

@@ -1,4 +1,5 @@
-//! The deduplication window that a new leader reloads (P2), independent of clock skew.
+//! Keeps the start of the deduplication window (P2). To recognise retransmitted messages, a new leader reloads the
+//! deduplication keys of the messages that were stored since that start. The start must not depend on clock skew.
 //!
 //! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two readings of
 //! its leaders' clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before

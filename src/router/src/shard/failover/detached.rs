@@ -1,4 +1,9 @@
 //! Sessions that have lost their connection or their manager, and their expiry.
+//!
+//! A session is *detached* when its connection is lost and it can still be resumed. It is *abandoned* when its manager
+//! is lost or has not announced it to this leader in time. A periodic *sweep* detaches or ends the abandoned sessions,
+//! replicates their stanzas, and ends or hibernates the sessions whose resumption timeout has expired. Most sweeps
+//! check only the sessions that are known to need it, and a *full scan* checks all.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -158,6 +163,7 @@ impl Failover {
     fn expiry_action_of(&self, record: &ReplicatedSession, is_lost: bool, now: Instant) -> Option<ExpiryAction> {
         let key = record.session.key;
         if let Some(resumption) = record.resumption_if_detached() {
+            // The wall clock ends a hibernation, which `may_hibernate` checks, so the session needs no timer.
             if self.delivery.is_hibernating(key) {
                 self.detached_sessions.expiry_deadlines.lock().remove(&key.number);
                 return if self.may_hibernate(record) { None } else { Some(ExpiryAction::End) };

@@ -102,6 +102,8 @@ impl Failover {
                 return false;
             }
         }
+        // No checkpoint is needed if an earlier attempt has saved one, or if the session has stopped hibernating
+        // meanwhile.
         if self.delivery.has_checkpoint(key) || !self.delivery.is_hibernating(key) {
             return true;
         }

@@ -139,6 +139,8 @@ impl Failover {
             |state: &ShardState| state.record_by_number(key.number).is_some() || state.departed_session(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
         let is_from_this_generation = key.number > self.state.max_session_of_earlier_generations();
+        // Only a recovery loses sessions, and only those that were bound before it and that the surviving replica
+        // lacks.
         if !is_recovered || is_from_this_generation || self.state.read(|state| has_survived(state)) {
             return None;
         }

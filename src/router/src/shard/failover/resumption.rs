@@ -258,6 +258,7 @@ impl Failover {
             if self.delivery.sequences_if_drained(key).is_some() {
                 return true;
             }
+            // A frame may only be waiting for its deferred commit, so commit now.
             self.state.group.hasten();
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.replicate_and_release_senders(&[key]).await;
@@ -287,18 +288,19 @@ impl Failover {
         if !self.router.managers.is_newest_link(&resume.manager) {
             return; // The manager has repeated the request over a newer link, and may already be using that one.
         }
-        let Some((newest, resumption)) = self.find_resumable(account, &resume) else {
+        let Some((current_key, resumption)) = self.find_resumable(account, &resume) else {
             return resume.refuse_missing_session(self, account);
         };
         if self.delivery.is_attempt_superseded(key, resume.attempt_number) {
             return resume.refuse(self, account, RefusalReason::Superseded);
         }
         // If another stream has resumed the session meanwhile, or a frame is still in progress, the wait starts again.
-        let settled = if newest == key { self.delivery.sequences_if_drained(key) } else { None };
+        let settled = if current_key == key { self.delivery.sequences_if_drained(key) } else { None };
         let Some(settled) = settled else {
             return self.resume_when_drained(account.clone(), resume);
         };
         let counters = Counters::new(resumption.inbound_sequence_base, resumption.outbound_sequence_base);
+        // The XEP-0198 counts start when stream management is enabled. The stanzas sent before that count as acked.
         let mut counters = counters.with_acknowledged(settled.confirmed_up_to.0.max(resumption.outbound_sequence_base));
         let Some(old_record) = self.state.read(|state| state.record(key).cloned()) else {
             return resume.refuse_missing_session(self, account);
@@ -366,6 +368,7 @@ impl Failover {
         let time_detached = self.time_detached(key, resumption);
         self.router.metrics.detached_duration.observe(time_detached);
         self.clear_detached(&jid.to_bare(), key);
+        // The sweep drops the replicated stanzas and the checkpoint once the new manager has the stanzas.
         self.unacked_sessions.insert(key);
         self.router.metrics.sessions_resumed.inc();
         self.report_activity(key, Activity::Resumed);

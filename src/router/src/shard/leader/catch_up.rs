@@ -1,4 +1,8 @@
 //! Delivers the backlogs of the sessions that are behind, and gives up on clients that make no progress.
+//!
+//! A session is *behind* if its client reads too slowly or was away. Its stanzas then wait in *backlogs*, or in their
+//! room's store. Each *step* delivers some of them, and updates the session's *replicated record* (`Slot::BEHIND`),
+//! from which the next leader learns that the session is behind.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +33,7 @@ impl SourceInfo for RouterCore {
     }
 }
 
+/// Whether a session is in a room. A client joins by directed presence, whose recipients the session records.
 fn has_joined(session: &Session, room: &BareJid) -> bool {
     session.directed.iter().any(|to| to.bare_str() == room.as_str())
 }

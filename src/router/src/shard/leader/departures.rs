@@ -29,6 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// state.
 #[derive(Debug, Default)]
 pub(super) struct DepartedSessionTracker {
+    /// The flag is `true` from the notification of a session's contacts until its removal is proposed.
     is_notified: Mutex<HashMap<SessionKey, bool>>,
 }
 

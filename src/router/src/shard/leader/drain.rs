@@ -89,7 +89,8 @@ impl ShardLeader {
     }
 
     /// Whether draining leaves a session's inbound stanzas unprocessed and unacked. A resumable session is paused at
-    /// once. Any other client may not send its stanzas again, so it is paused only when the sessions are hidden.
+    /// once, because its client sends unacked stanzas again. Any other client might not, so its session is paused only
+    /// when the sessions begin to end.
     pub(super) fn is_paused(&self, key: SessionKey) -> bool {
         self.drain.hides_sessions()
             || self
@@ -97,7 +98,9 @@ impl ShardLeader {
                 .read(|state| state.is_draining() && state.record(key).is_some_and(|it| it.resumption.is_some()))
     }
 
-    /// Starts draining, once. When the shard is drained, the reply has its chunks of records from `offset` on.
+    /// Starts draining, once. The caller polls this method. When the shard is drained, the reply carries its service
+    /// entities' records, such as room occupants, for the new shards. They come in chunks, and `offset` is the number
+    /// of chunks that the caller already has.
     pub fn drain(self: &Arc<Self>, offset: usize) -> DrainReply {
         let had_started = self.drain.has_started.swap(true, Ordering::Relaxed);
         if !had_started {

@@ -32,9 +32,10 @@ pub enum SubmitError {
 /// The pause before a failed proposal is retried.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// How often an entity without credits tries again.
+/// How often a service entity, such as a room, tries again to get a credit. It needs one for each stanza that it
+/// processes, which limits its fan-out in progress.
 const CREDIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// While the lanes are congested, an entity has only this fraction of its credits.
+/// While the lanes are congested, an entity's limit of credits is divided by this number.
 const CONGESTED_CREDIT_DIVISOR: usize = 12;
 
 impl ShardLeader {
@@ -169,7 +170,8 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
             NextStep::Forward(work) => leader.forward_to_next_leader(work),
             NextStep::Process(mut work) => {
                 let is_early = leader.awaits_retransmissions(&jid, &work);
-                // An event that is too early takes no credit.
+                // An event is too early while the account's managers may still retransmit changes that the previous
+                // leader had not committed. Such an event takes no credit.
                 let lacks_credit = !is_early && !leader.try_take_credit(&jid, &mut work);
                 if is_early || lacks_credit {
                     leader.queues.put_back(&jid, work);

@@ -8,8 +8,8 @@
 //! are recognised by their ids. Delayed presence may be out of date, so the room is probed instead. The response to a
 //! join is delivered anyway, because the client waits for it.
 //!
-//! A room's router cannot send directly to the managers, because a session's stanzas get their sequence numbers and
-//! their second copy in the outbox at that session's own leader.
+//! A room's router cannot send directly to the managers. Only the leader of a session's shard can number the session's
+//! stanzas, and keep them in its outbox in case the manager is lost.
 
 use std::sync::Arc;
 
@@ -151,6 +151,8 @@ impl ShardLeader {
             if matches!(targets, DeliveryTargets::None) {
                 continue;
             }
+            // The account's queue fills gaps before the stanza. It also holds a stanza for a bare JID while a new
+            // leader still waits for the account's retransmitted frames.
             let needs_queue = needs_gap_check || (!recipient.is_full() && self.is_catching_up(recipient));
             if !needs_queue
                 && let DeliveryTargets::Sessions(keys) = targets
@@ -218,12 +220,15 @@ impl ShardLeader {
     /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and
     /// no module has to see it.
     fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
-        // The outbox skips a duplicate, whereas a watcher would send a push notification for it.
+        // A known duplicate bypasses the queue, because the outbox skips it. In the queue, a module that watches the
+        // account would send a push notification for it.
         if let [only_session] = sessions
             && self.delivery.is_known_duplicate(*only_session, stanza)
         {
             return true;
         }
+        // A stanza such as a kick from a room waits in the queue until the join is committed. Otherwise a new leader
+        // would repeat the join, and undo the kick.
         if self.ends_uncommitted_presence(recipient, stanza) {
             return false;
         }

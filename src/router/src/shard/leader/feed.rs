@@ -1,8 +1,9 @@
 //! Delivers a [feed message](vesta_engine::feed) to the subscribers in this shard.
 //!
-//! A session that has the feed's previous message gets the new one directly. For any other session the message goes
-//! through the account's queue, where a module fills the gap. A subscriber with neither a session nor a watcher costs
-//! only lookups in memory.
+//! A feed carries a room's messages to subscribed accounts. A session that has the feed's previous message gets the new
+//! one directly. For any other session the message goes through the account's queue, where a module fills the gap. A
+//! *watcher* is a module that acts on the message for the account, for example by sending a push notification. A
+//! subscriber with neither a session nor a watcher costs only lookups in memory.
 //!
 //! Inside the cluster, a feed message has the type, sender and content flags of the groupchat message that it wraps. So
 //! blocking, CSI and hibernation treat both alike.
@@ -19,8 +20,8 @@ use vesta_xmpp::{Envelope, Jid};
 use super::{AccountEvent, NotLeading, ShardLeader};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 
-/// The most feed messages that wait for watchers in one shard (P7). No sender waits for them, but senders wait for
-/// further ones.
+/// The most feed messages that may wait for watchers in one shard without delaying their senders' acks (P7). Each
+/// further one holds its sender's ack guard, which slows that sender.
 const PENDING_WATCHER_EVENTS_MAX: usize = 32_768;
 
 /// One permit for each feed message that waits for an account's watchers.
@@ -41,8 +42,8 @@ impl ShardLeader {
         let (accounts, except) = recipients.split_at(recipients.partition_point(|it| !it.is_full()));
         let mut direct = SmallVec::<[SessionKey; 16]>::new();
         let mut queued = Vec::new();
-        // The accounts with an excepted session that is not active. Their watchers see the unwrapped message, and so
-        // are not notified of the feed message too.
+        // A session in `except` gets the plain groupchat message instead. If it is not active, its account's watchers
+        // see that message. These accounts are collected here, so that their watchers are not notified twice.
         let mut notified = Vec::new();
         for session in self.sessions_of_accounts(accounts) {
             if except.contains(&session.jid) {

@@ -2,8 +2,8 @@
 //! events when an account's queue is full.
 //!
 //! A router that was cut off discards its queued presence, because the next leader has already sent it, and perhaps a
-//! newer state. So a router whose leadership is in doubt listens briefly before it uses a new link. A message that it
-//! has held is not delivered to a client that has since read its archive.
+//! newer state. To learn whether it was replaced, a router waits briefly before it uses a new link (`links/forward`). A
+//! message that such a router forwards late is not delivered to a client that has read its archive in the meantime.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -142,6 +142,8 @@ impl ShardLeader {
                     if let Some(from) = &stanza.from {
                         to_probe.insert(self.probe_target(from));
                     }
+                    // The probe replaces the presence. Only a join response is also sent on, because the client waits
+                    // for all of it.
                     if !is_join_response {
                         continue;
                     }

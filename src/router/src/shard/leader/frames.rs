@@ -85,10 +85,11 @@ impl ShardLeader {
 pub(super) fn with_dedup_key(router: &RouterCore, mut stanza: Arc<Envelope>, ingress: IngressId) -> Arc<Envelope> {
     let needs_dedup = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Headline) => !stanza.is_ephemeral(),
-        // A room without an archive passes the key on.
+        // A room without an archive copies the key to its broadcast, by which the occupants' sessions deduplicate.
         StanzaType::Message(MessageType::Groupchat) => has_visible_content(&stanza),
-        // A node passes the key on to its notifications.
+        // A pubsub node copies the key to its notifications.
         StanzaType::Iq(IqType::Set) if stanza.payload.as_ref().is_some_and(|it| it.is(ns::PUBSUB, "pubsub")) => true,
+        // Only a request to a full JID reaches a client.
         StanzaType::Iq(IqType::Get | IqType::Set) => stanza.to.as_ref().is_some_and(Jid::is_full),
         _ => false,
     };

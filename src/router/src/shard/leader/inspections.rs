@@ -16,6 +16,8 @@ use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 use super::{AccountEvent, ShardLeader, run_inline};
 
 /// Maps each sender and recipient to a token that is cancelled when their newest stanza under inspection is released.
+/// The cancellation only wakes the later stanzas, and aborts nothing. The recipient is `None` for a stanza without
+/// `to`, and for a session's end.
 type ReleaseTokens = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
 
 #[derive(Default)]

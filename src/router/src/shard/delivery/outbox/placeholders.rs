@@ -48,7 +48,9 @@ fn placeholder_naming(BroadcastEntry { sender_hash, stored_id }: BroadcastEntry)
 
 /// Replaces the stanzas that are not kept with placeholders.
 fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
-    // The rooms that the session joins later in the queue. Placeholders do not name their earlier messages.
+    // The rooms that the session joins later in the queue. The loop runs from the newest stanza, and recognises a join
+    // by its last stanza, a `SESSION_COPY` with a stored id. A join sets a new position in the room, so the
+    // placeholders before it need not name their messages.
     let mut joined_later = BTreeSet::new();
     for stanza in stanzas.iter_mut().rev().filter(|it| !is_placeholder(it)) {
         let entry = if stanza.flags.has(Flags::FEED) { None } else { BroadcastEntry::from_envelope(stanza) };
