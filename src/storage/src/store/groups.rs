@@ -1,7 +1,9 @@
-//! Reads the log of changed groups, the groups of members and viewers, and the values of many groups at once.
+//! Reads groups of users: which ones have changed, which ones a member or viewer has, and the values of many groups at
+//! once. A group is stored like an account, so the column `account` holds its address.
 //!
-//! Triggers write the log. PostgreSQL numbers a change by its transaction, and a reader's position is a snapshot. So
-//! writers never wait for each other, and a reader finds a change that commits after later ones.
+//! Triggers write each change to the log `group_changes`, which routers read to refresh their caches. PostgreSQL
+//! numbers a change by its transaction, and a reader's position is a snapshot. So writers never wait for each other,
+//! and a reader finds a change that commits after later ones.
 
 use std::ops::Range;
 
@@ -33,7 +35,8 @@ fn parse_snapshot(text: &str) -> Option<GroupLogPosition> {
 }
 
 impl SqlStore {
-    /// The groups of a service that have changed since a position. Lists none if the caller must assume that all have.
+    /// The groups of a service that have changed since a position. The result's `groups` is `None` if the caller must
+    /// assume that all have.
     pub(super) async fn read_group_changes(
         &self,
         service: &str,
@@ -66,7 +69,9 @@ impl SqlStore {
 
     async fn groups_changed_since(&self, service: &str, since: &GroupLogPosition) -> Result<Vec<Row>, StoreError> {
         if matches!(*self.database, Database::Postgres(_)) {
-            // The upper bound skips the rows that `pg_restore` has brought from a server with higher transaction ids.
+            // `unread` has the ranges of transaction ids that `since` has not seen: all from `since.next` (`$2`) on,
+            // and each one that was uncommitted then (`$3`). The upper bound skips the rows that `pg_restore` has
+            // brought from a server with higher transaction ids.
             let sql = "SELECT entity AS account \
                        FROM (SELECT $2::bigint AS low, txid_snapshot_xmax(txid_current_snapshot()) AS high \
                        UNION ALL SELECT id, id + 1 FROM unnest(translate($3, '[]', '{}')::bigint[]) id) unread, \
@@ -82,6 +87,7 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[service.into(), since.next.into(), CHANGES_MAX.into()]).await
     }
 
+    /// The service's groups that have a value under one of `keys`, each with that key.
     pub(super) async fn read_groups_with_keys(
         &self,
         service: &str,
@@ -96,6 +102,7 @@ impl SqlStore {
         self.find_groups(sql, service, keys).await
     }
 
+    /// The service's groups that are shown to one of `viewers`, each with that viewer.
     pub(super) async fn read_groups_shown_to(
         &self,
         service: &str,

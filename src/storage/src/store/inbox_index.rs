@@ -12,8 +12,8 @@ use vesta_xmpp::BareJid;
 use super::SqlStore;
 use crate::database::{BulkStatement, ColumnType, OPERATION_TIMEOUT, Profile, Row, Value};
 
-/// The backfill locks accounts in another order than the writers, so they can deadlock. With this timeout, the backfill
-/// gives up long before PostgreSQL would abort a writer.
+/// The backfill locks accounts in another order than the writers, so they can deadlock. With this timeout of 50 ms, the
+/// backfill gives up long before PostgreSQL would abort a writer.
 const YIELDS_TO_WRITERS: Profile = Profile { settings: &[("lock_timeout", "50")], timeout: OPERATION_TIMEOUT };
 
 /// Rewrites values without changing them, so that the triggers index them.
@@ -109,9 +109,11 @@ impl SqlStore {
         if self.is_distributed() {
             return Ok(inbox_index::displaced(self.data_with_prefix(account, KEY_PREFIX).await?, stranger_domain));
         }
-        // The oldest conversation of one domain is dropped. Without `stranger_domain`, that is the empty domain.
-        // Otherwise it is the domain with the most strangers (`most`), unless the new stranger's domain (`own`) would
-        // overtake it. Between equal counts, the domain with the older conversation loses.
+        // The oldest conversation of one domain is dropped. A *stranger* is a peer whose conversation the user has not
+        // accepted, and `stranger_domain` (`$2`) is set if the new conversation is with one. Without it, the choice is
+        // the empty domain, under which all accepted conversations are indexed. Otherwise it is the domain with the
+        // most strangers (`most`), unless the new stranger's domain (`own`) would overtake it. Between equal counts,
+        // the domain with the older conversation loses. `last_id + 0` matches the index `inbox_chats_by_domain`.
         let sql = "SELECT last_id, key, (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value \
                    FROM inbox_chats c WHERE account = $1 AND stranger_domain = CASE WHEN $2 = '' THEN '' ELSE \
                    (SELECT COALESCE((SELECT own.domain FROM inbox_domains own WHERE own.domain = $2 AND own.account = $1 \
@@ -122,8 +124,8 @@ impl SqlStore {
         self.reader.fetch_optional_row(sql, &values).await?.as_ref().map(read_chat).transpose()
     }
 
-    /// Indexes a batch of the conversations that are older than the index. Returns the next position, or `None` at the
-    /// end.
+    /// Indexes a batch of the conversations that are older than the index. A position is the last scanned account and
+    /// key, separated by a space, and is empty at first. Returns the next position, or `None` at the end.
     pub async fn backfill_inboxes(&self, position: &str) -> Result<Option<String>, StoreError> {
         let (account, key) = position.split_once(' ').unwrap_or(("", KEY_PREFIX));
         let sql = "SELECT key, account, (SELECT last_id FROM inbox_chats c WHERE c.key = d.key AND c.account = d.account) AS last_id \

@@ -182,6 +182,7 @@ impl Store for SqlStore {
     }
 
     async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {
+        // A migration has added this row to the databases of releases that kept retracted messages.
         let sql = "SELECT 1 FROM deployment_secrets WHERE name = 'keeps-retracted'";
         Ok(self.reader.fetch_optional_row(sql, &[]).await?.is_some())
     }
@@ -247,6 +248,7 @@ impl Store for SqlStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<AccountRecord>, StoreError> {
+        // The two conditions select the accounts of the host `$1` after `$2`, as one range of (domain, account).
         let sql = "SELECT account, created_at FROM accounts \
                    WHERE (domain, account) > ($1, $2) AND domain <= $1 ORDER BY domain, account LIMIT $3";
         let after = after.map_or("", |account| account.as_str());
@@ -357,6 +359,7 @@ impl Store for SqlStore {
     }
 
     async fn inbox_totals(&self, account: &BareJid) -> Result<Option<Totals>, StoreError> {
+        // Citus workers have no index of inboxes.
         if self.is_distributed() {
             return Ok(None);
         }
@@ -455,6 +458,7 @@ impl Store for SqlStore {
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
         let wants_only_last_item = limit == 1 && positions.end() >= ALL_POSITIONS.end();
+        // `account_reads` batches this read with those of other accounts.
         if wants_only_last_item {
             let last = self.account_reads.last_item(account, collection).await?;
             return Ok(Vec::from_iter(last.filter(|(entry, _)| positions.contains(&entry.position))));

@@ -1,23 +1,26 @@
-//! Helpers for administration statements, which run without fencing and without retries.
+//! Helpers for the store's statements: substring searches, conversions of parameters and columns, and
+//! `SqlStore::query`, which runs an administration statement without fencing and without retries.
 
 use vesta_engine::StoreError;
 
 use super::SqlStore;
 use crate::database::{Database, Profile, Row, Value};
 
-/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages'
-/// rows again.
+/// PostgreSQL's settings for a substring search in a trigram index. GIN supports only bitmap scans. If a bitmap
+/// exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages' rows again.
 pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
     settings: &[("enable_bitmapscan", "on"), ("work_mem", "32MB"), ("max_parallel_workers_per_gather", "0")],
     ..Profile::DEFAULT
 };
 
-/// SQLite's condition for the accounts that a table of suffixes lists under the rarest word of the JSON array `words`.
-/// `scope` is the table with a `WHERE` on its first column.
+/// Builds SQLite's condition for a substring search. SQLite indexes each suffix of an account's text in a table of
+/// suffixes. The condition selects the accounts that contain the rarest word of the JSON array `words`. `scope` is that
+/// table with a `WHERE` on its first column.
 pub(crate) fn suffix_lookup(scope: &str, words: &str) -> String {
     // The suffixes that begin with `word`, which come from the texts that contain it.
     let suffixes = format!("{scope} AND suffix >= word AND suffix < word || x'ff'");
     let shortened_words = format!("SELECT substr(value, 1, 16) AS word FROM json_each({words})");
+    // Counting stops at 500 matches, which bounds the cost of a common word.
     let capped_count = format!("SELECT COUNT(*) FROM (SELECT 1 FROM {suffixes} LIMIT 500)");
     let counted_words = format!("SELECT word, ({capped_count}) AS found FROM ({shortened_words})");
     let rarest_word = format!("SELECT word FROM ({counted_words}) ORDER BY found LIMIT 1");

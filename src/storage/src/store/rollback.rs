@@ -2,8 +2,8 @@
 //! standby.
 //!
 //! Each router keeps raising its own *progress* row, and remembers the value. A lower value in the database proves a
-//! rollback. The rows are deployment secrets, because a backup of any release has that table. No statement here is
-//! retried.
+//! rollback. The rows are in the table `deployment_secrets`, because a backup of any release has that table. No
+//! statement here is retried.
 
 use vesta_engine::{StoreError, Timestamp};
 
@@ -106,9 +106,10 @@ impl SqlStore {
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
     }
 
-    /// Citus workers keep the messages of accounts that the coordinator has lost. A new account must not get such an
-    /// owner number, so this lists them as the message stores of removed accounts, which are then pruned. `setval`
-    /// would need more rights than `nextval`.
+    /// After a rollback, Citus workers still have the messages of accounts that the coordinator has lost. A new account
+    /// must not get the owner number of such messages. So this adds each missing number to `logs` without an account,
+    /// like the message store of a removed account, which is then pruned. Each new row advances the sequence with
+    /// `nextval`, because `setval` would need more rights.
     async fn retire_lost_owner_numbers(&self) -> Result<(), StoreError> {
         let sql = "SELECT CAST(COALESCE(MAX(owner), 0) AS BIGINT) AS last FROM log_entries";
         let rows = self.reader.fetch_archive_rows(sql, &[]).await?;

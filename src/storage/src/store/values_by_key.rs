@@ -1,7 +1,7 @@
 //! Finds the values that a domain's accounts have under one key.
 //!
-//! A fixed key, such as `vcard`, is common in every domain, so `account_data_by_domain` indexes it with its domain. A
-//! key with a colon names one user, group or device, and `account_data_by_key` suffices.
+//! A *fixed* key, such as `vcard`, is common in every domain, so the index `account_data_by_domain` has it together
+//! with its domain. A key with a colon names one user, group or device, so the index `account_data_by_key` suffices.
 
 use std::ops::Range;
 use std::sync::LazyLock;

@@ -1,4 +1,6 @@
-//! Reads the inbox's values on Citus, where they [live](Home) on their account's worker from its first claim on.
+//! Reads an account's inbox values on Citus. They start in the coordinator's `account_data`, and [move](Home) to
+//! `inbox_values` on the account's worker at its first *claim*: the transaction in which a shard's leader takes the
+//! right to write the account there.
 //!
 //! A claim commits its values on the worker before it deletes them on the coordinator. So the coordinator is read
 //! first, and the worker's copy of a key takes precedence.
@@ -85,6 +87,7 @@ impl SqlStore {
         key: &str,
     ) -> Result<Option<Bytes>, StoreError> {
         let cached_worker = || layout.locations.lock().get(account.as_str()).map(|it| layout.workers.get(it.worker));
+        // The lookup fills the cache. An account without a location has no worker to wait for.
         if cached_worker().is_none() {
             self.reader.locate_account(layout, account.as_str()).await?;
         }
@@ -93,8 +96,9 @@ impl SqlStore {
         worker.read_briefly(self.data(account, key)).await
     }
 
-    /// Adds other inboxes' conversations with `peer` to a page of the coordinator's grants. An empty page gets all
-    /// remaining ones.
+    /// Adds other inboxes' conversations with `peer` to a page of the coordinator's grants, which are the values whose
+    /// key names `peer`. Only the accounts between `after` and the page's last one are added. An empty page is the last
+    /// one, so it gets all remaining accounts.
     pub(super) async fn add_worker_grants(
         &self,
         page: &mut Vec<Grant>,

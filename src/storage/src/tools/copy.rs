@@ -159,7 +159,8 @@ impl SqliteCopy {
         for &table in COPIED_TABLES {
             copy_table(&mut self.source, target, table, progress).await?;
         }
-        // The source may have messages that an earlier release has written.
+        // The source may have messages that an earlier release has written without adding them to the index
+        // `message_holders`, so that index is filled again.
         target.execute(RESTART_BACKFILL).await?;
         raise_counters(&mut self.source, target).await?;
         raise_sequences(target).await

@@ -251,7 +251,8 @@ impl<'a> Inputs<'a> {
 
     /// Adds an account, its message store, and the value that marks its import as unfinished.
     fn add_account(&mut self, account: &'a BareJid, created: Timestamp) -> Result<(), DatabaseFault> {
-        // No login to an earlier account of this name has that generation.
+        // The credential generation starts at a random number, so that no login to an earlier account of this name is
+        // valid for this one.
         let generation = random_step(VERSION_STEP_MAX)?;
         let roster_version = Value::from_u64(self.roster_version);
         let columns = [Value::Text(account.domain()), Value::from_u64(created.0), roster_version, generation];
@@ -391,7 +392,9 @@ impl Writer {
         }
         self.insert_messages(&messages, is_distributed).await?;
         let owners = Vec::from_iter(messages.iter().map(|(account, _)| *account));
+        // The imported messages may have expired already, so pruning must visit their stores.
         due::reset_bounds(&mut self.connection, owners).await?;
+        // Running routers may have cached the replaced accounts' locations and index rows. Invalidate both.
         if !replaced.is_empty() {
             old_stores.release(&mut self.connection).await?;
             self.connection.execute(COUNT_DELETION, &[]).await?;

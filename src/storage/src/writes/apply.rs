@@ -1,4 +1,5 @@
-//! Applies a batch of writes in an open transaction, one [round](super::rounds) after the other.
+//! Applies a batch of writes in an open transaction, one [round](super::rounds) after the other. A round runs each kind
+//! of statement once, for all accounts together. A *step* is the part of a write that runs in one statement.
 
 use vesta_engine::StoreError;
 use vesta_engine::store::Change;
@@ -19,14 +20,17 @@ use crate::statements::message_store::holders::HolderCache;
 use crate::statements::message_store::state::{self, WorkerReader};
 use crate::statements::message_store::updates::MessageUpdates;
 
-/// The outcome of a write until one of its steps has another.
+/// The outcome that each admitted write starts with. A step replaces it if the write is refused, has no effect, or
+/// reads a state.
 pub(super) const ACCEPTED: WriteOutcome = Ok(OperationOutput::Done(true));
 
-/// A batch's circumstances on Citus, where it changes only the coordinator. Its lane changes the worker.
+/// The extra inputs of a batch on Citus. There, this module changes only the coordinator, and the batch's lane
+/// (`citus_lanes`) changes the worker.
 #[derive(Clone, Copy)]
 pub(super) struct Distributed<'a> {
     pub(super) workers: WorkerReader<'a>,
     pub(super) locations: &'a Locations,
+    /// Whether all routers support claims, so that inbox values are stored on the workers.
     pub(super) allows_claims: bool,
 }
 
@@ -38,6 +42,7 @@ pub(super) struct Batch<'a> {
     /// Whether to leave out the writes for missing accounts, and to tolerate messages that are already stored.
     pub(super) is_retry: bool,
     pub(super) distributed: Option<Distributed<'a>>,
+    /// The rows of the index `message_holders` that are known to be stored.
     pub(super) holders: &'a mut HolderCache,
 }
 
@@ -143,6 +148,8 @@ impl<'a> Batch<'a> {
         let mut data = DataChanges::default();
         for &Step { write, account, action } in steps.iter().filter(|step| self.outcomes[step.write] == ACCEPTED) {
             let is_on_worker = self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker);
+            // The values of a renamed or replaced account are stored on the coordinator, until the account's next claim
+            // moves them to its worker.
             let is_left_to_lane = is_on_worker && !self.writes[write].operation.changes_owner();
             if is_left_to_lane {
                 continue;

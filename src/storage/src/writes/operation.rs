@@ -75,7 +75,8 @@ impl Operation {
         matches!(self, Operation::Change(changes) if changes.iter().any(inserts))
     }
 
-    /// Whether the operation involves the account's Citus worker. An empty write checks the fence there.
+    /// Whether the operation involves the account's Citus worker. A write without changes counts too, because it checks
+    /// the leader's fence there.
     pub(crate) fn uses_worker(&self) -> bool {
         let allows_claims = true;
         if self.uses_only_worker(allows_claims) {
@@ -94,7 +95,8 @@ impl Operation {
         }
     }
 
-    /// Whether the operation gives a name an owner number, or takes it away.
+    /// Whether the operation changes which message store an account's name has: it creates, removes or moves one. The
+    /// store's number is the `owner` of its messages.
     pub(crate) fn changes_owner(&self) -> bool {
         matches!(
             self,

@@ -89,10 +89,12 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The round for the account's next step.
+    /// Records that the account's next step is of the phase `next`, and returns the round for it. That is the following
+    /// round if the account has already passed this phase in its current one.
     fn advance(&mut self, account: &'a BareJid, next: Phase) -> &mut Round<'a> {
         let (round, phase) = self.progress.entry(account).or_default();
         let fits = match next {
+            // These changes do not depend on messages, so they may run before earlier steps of a later phase.
             Phase::Data => true,
             // A round has at most one operation and one read for each account.
             Phase::Operation | Phase::Read => *phase < next,

@@ -61,7 +61,8 @@ pub(crate) fn extract_words(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// The words of a message's body or kept original, separated by spaces. Returns `None` if it has none.
+/// The words of a message's body, separated by spaces. For a retracted message whose original is kept for audits, they
+/// are the original's words. Returns `None` if there are none.
 pub(crate) fn indexed_words(stanza: &[u8]) -> Option<String> {
     let message = Element::parse(stanza).ok()?;
     let body = vesta_engine::audit::body(&message)?;
@@ -74,7 +75,8 @@ pub(crate) fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Opt
     Some(serde_json::json!([account.as_str(), id.0, indexed_words(stanza)?, domain_key(account.domain())]))
 }
 
-/// Updates the search index for a transaction's writes: adds archived messages and removes replaced ones.
+/// Updates the search index for a transaction's writes: adds archived messages, and removes those that are replaced by
+/// a stanza without words, as after a retraction.
 pub(crate) async fn update_index(
     connection: &mut Connection,
     writes: &[(&BareJid, &Operation)],

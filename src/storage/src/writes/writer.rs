@@ -43,6 +43,7 @@ pub(crate) struct Writer {
     connection: Option<Connection>,
     /// The fencing token that the database holds for each shard, as far as this writer knows.
     stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
+    /// The rows of the index `message_holders` that are known to be stored.
     holders: HolderCache,
     /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that
     /// already exist, as they may after a commit with an unknown outcome.
@@ -122,10 +123,13 @@ impl Writer {
                         write.reply.send(outcome);
                     }
                 }
+                // `Broken` means that the database has refused a statement. Retry once with the tolerant statements.
                 Err(BatchFailure { fault: DatabaseFault::Broken(_), .. }) if !self.is_retry => {
                     self.is_retry = true;
                     parts.push(sub_batch);
                 }
+                // The failure may come from a distribution of the archive to Citus. The loop then ends, and the caller
+                // forwards these writes.
                 Err(BatchFailure { fault: DatabaseFault::Broken(_) | DatabaseFault::Contended(_), .. })
                     if self.database.poll_distribution().await =>
                 {
@@ -147,6 +151,7 @@ impl Writer {
         loop {
             let started = Instant::now();
             let outcome = self.try_write_batch(sub_batch).await;
+            // The cache may now list index rows that were not committed.
             if outcome.is_err() {
                 self.holders.clear();
             }
@@ -194,7 +199,8 @@ impl Writer {
         Ok(outcomes)
     }
 
-    /// The batch's messages and their holders, if [`fenced_append`] can write the whole batch.
+    /// The batch's messages and their rows for the index `message_holders`, if [`fenced_append`] can write the whole
+    /// batch. That statement only inserts new archived messages, under fences that are already stored.
     fn entries_for_one_statement<'a>(
         &self,
         sub_batch: &'a [QueuedWrite],
@@ -231,6 +237,7 @@ impl Writer {
     ) -> Result<(), BatchFailure> {
         let outcome =
             in_time("a commit", fenced_append::commit(&mut connection, entries, holders, &mut self.holders)).await;
+        // A refused statement leaves the connection usable. After any other error, its state is unknown.
         if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
             self.connection = Some(connection);
         }

@@ -1,8 +1,9 @@
 //! Finds the stored values and properties that may name an account. The caller reads each, and decides whether it does.
 //!
-//! Triggers list a value in `value_mentions` under the word before each `@` in it, in lower case. The domain is left
-//! out, because it has several spellings. Values hold prepared addresses. Properties are free text, so a word in them
-//! that SQL cannot prepare is listed under the empty name, which every search of properties includes.
+//! Triggers list a value in the table `value_mentions` under the word before each `@` in it, in lower case. The domain
+//! is left out, because it has several spellings. Values hold addresses that are already normalized. Properties are
+//! free text, so a word in them that SQL cannot normalize is listed under the empty name, which every search of
+//! properties includes.
 
 use bytes::Bytes;
 use vesta_engine::{Store, StoreError};
@@ -66,6 +67,8 @@ impl SqlStore {
         if prefix != INDEXED_PREFIX {
             return self.data_with_prefix(owner, prefix).await;
         }
+        // `;` follows `:` in ASCII, so the range covers all keys with the prefix. No index can serve `account || ''`,
+        // so the lookup goes by the name `$1` and only filters by the owner `$2`.
         let sql = "SELECT m.key, (SELECT value FROM account_data d WHERE d.account = m.account AND d.key = m.key) AS value \
                    FROM value_mentions m WHERE m.name = $1 AND m.key > 'invitation:' AND m.key < 'invitation;' AND m.account || '' = $2";
         let rows = self.reader.fetch_rows(sql, &[indexed_name(account).into(), Value::Jid(owner)]).await?;

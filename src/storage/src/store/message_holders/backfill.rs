@@ -1,9 +1,10 @@
 //! Adds the messages that are already stored to `message_holders`, the index of the stores that hold messages about an
-//! account.
+//! account. A *holder* is the account or room that owns such a store. An index row has the store's number, a range of
+//! message ids, and the digest of a `Key`, which is an address or an author's id.
 //!
-//! A deployment can go back to a release that does not maintain the index, as a single process or a new cluster. That
-//! increments the counter `generation`, but not `indexed-generation`. So the index is complete only while both are
-//! equal, and otherwise the backfill starts again.
+//! Each start of a single process or of a new cluster increments the counters `generation` and `indexed-generation`. An
+//! earlier release, which does not maintain the index, increments only `generation`. So the index is complete only
+//! while both are equal, and otherwise the backfill starts again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use crate::store::SqlStore;
 /// Makes erasures scan until all messages are indexed again.
 pub(crate) const RESTART_BACKFILL: &str = "DELETE FROM backfills WHERE name = 'message-holders'";
 const BATCH_SIZE: u64 = 2_000;
-/// In a deadlock with a writer, the statement gives up before PostgreSQL can choose the writer.
+/// In a deadlock with a writer, the statement gives up after 500 ms, before PostgreSQL would abort the writer.
 const YIELDING: Profile = Profile { settings: &[("lock_timeout", "500")], ..Profile::DEFAULT };
 
 impl SqlStore {
@@ -72,6 +73,7 @@ impl SqlStore {
                    WHERE (owner, id) > ($1, $2) AND owner <= $3 ORDER BY owner, id LIMIT $4";
         let values = [after.owner, after.id, last.number, BATCH_SIZE].map(Value::from_u64);
         let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+        // A full batch continues after its last message. A shorter one has completed all of `stores`.
         let next = match rows.get(BATCH_SIZE as usize - 1) {
             Some(row) => MessageCursor::at(&stores, row.number("number")?, row.number("id")?),
             None => MessageCursor::at(&stores, last.number + 1, 0),
@@ -97,6 +99,7 @@ impl SqlStore {
         let peers = rows.iter().map(|row| row.text("peer")).collect::<Result<Vec<_>, _>>()?;
         let mut holders = Holders::default();
         for (row, peer) in rows.iter().zip(&peers) {
+            // The store of a removed account has no name, and is not indexed.
             let Some(owner) = names.get(&row.number("number")?) else { continue };
             let id = StoredId(row.number("id")?);
             let stanza = row.bytes("stanza")?;
@@ -133,7 +136,8 @@ impl SqlStore {
                 index_rows.push((number, digest, ids));
             }
         }
-        // One row in the room's own store stands for all holders.
+        // Messages that name their author only by an occupant id also need a row for their room, so that
+        // `find_rooms_with_occupant_ids` finds it. One row in the room's own store suffices for all holders.
         let mut ids_by_room = BTreeMap::new();
         for ((_, room), ids) in holders.rooms {
             ids_by_room.entry(room).or_insert(ids).extend(ids);
@@ -198,8 +202,10 @@ impl SqlStore {
     }
 }
 
-/// Subjects and moderations have only an occupant id. Since release 0.1.3, a room links it to the account in a value
-/// under `subject-by:…` or `moderated-by:…`, so that only older ones need the index.
+/// The rooms' stored values that decide which subjects and moderations need an index row.
+///
+/// Those name their author only by an occupant id. Since release 0.1.3, a room links that id to the account in a value
+/// under `subject-by:…` or `moderated-by:…`. Only the authors without such a link need the index.
 #[derive(Default)]
 struct RoomValues {
     subjects_by_unknown_authors: Vec<Subject>,

@@ -1,4 +1,6 @@
-//! Deletes the rows that an erasure or a rename makes obsolete, without losing a message that arrives meanwhile.
+//! Deletes the rows of the index `message_holders` that an erasure or a rename makes obsolete. A row says that a
+//! *holder*, an account or a room, has stored messages about a key: an address or an author's id. A message that
+//! arrives during the cleanup must keep its row, so there are four steps:
 //!
 //! 1. Mark the rows, and invalidate the writers' caches. From now on, a message that needs a row clears its mark.
 //! 2. Wait for the running transactions, which may have relied on a row before it was marked.
@@ -58,7 +60,8 @@ impl SqlStore {
         self.wait_for_writers(pages).await
     }
 
-    /// Marks these stores' rows of a key, unless `name` has an owner. The stores must be in order.
+    /// Marks these stores' rows of a key. Marks none if an account called `name` exists, because the rows may be about
+    /// that account. The stores must be in order. Returns `None` if no row was marked.
     async fn mark_page(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Option<MarkedPage>, StoreError> {
         let (Some(&first), Some(&last)) = (stores.first(), stores.last()) else { return Ok(None) };
         // On PostgreSQL, the statement also raises the counter `holder-deletions`, which invalidates the writers'
@@ -95,8 +98,8 @@ impl SqlStore {
         Ok(Some(MarkedPage { digest, mark, stores }))
     }
 
-    /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On
-    /// SQLite and Citus, marking has already waited for them.
+    /// Returns the pages once the transactions that are writing messages have ended. After a timeout it returns no
+    /// pages, so that no row is deleted. On SQLite and Citus, marking has already waited for those transactions.
     async fn wait_for_writers(&self, pages: Vec<MarkedPage>) -> Result<MarkedHolders, StoreError> {
         let is_plain_postgres = matches!(*self.database, Database::Postgres(_)) && !self.is_distributed();
         if !pages.is_empty() && is_plain_postgres {

@@ -1,4 +1,7 @@
 //! Finds the *holders* of an account's messages: the message stores that have a message with or about the account.
+//!
+//! The index `message_holders` lists each such store under the *digest* (hash) of a `Key`, which is an address or an
+//! author's id, with the range of message ids to search.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -82,7 +85,8 @@ impl SqlStore {
         self.holders_page(Key::Peer(peer.as_str()).digest(), first).await?.iter().map(MessageStore::read).collect()
     }
 
-    /// Implements [`Database::message_holders`](vesta_management::Database::message_holders).
+    /// Implements [`Database::message_holders`](vesta_management::Database::message_holders). Returns `None` while the
+    /// index is incomplete.
     pub(crate) async fn find_holders(
         &self,
         address: &BareJid,
@@ -93,9 +97,11 @@ impl SqlStore {
         }
         let mut holders = BTreeMap::new();
         let mut digests = self.used_keys(address, authors).await?;
+        // A message with too many addresses to list is indexed under this key, and may name the account.
         digests.push(Key::AnyAddress.digest());
         for digest in digests {
             for row in self.all_holders(digest).await? {
+                // The store of a removed account has no name, and is skipped.
                 if row.optional_text("account")?.is_some() {
                     holders.entry(read_account_jid(&row)?).or_insert(Ids::NONE).extend(read_ids(&row)?);
                 }
@@ -114,7 +120,8 @@ impl SqlStore {
         if !self.has_message_holders().await? {
             return Ok(None);
         }
-        // A room's row has the number of its store in place of a digest, so its upper bits are zero.
+        // A room with messages that name their author only by an occupant id has a special row. That row has the number
+        // of the room's store in place of a digest, so its upper bits are zero.
         let sql = "SELECT digest FROM message_holders WHERE digest >> 31 = 0 AND last_id >= $1";
         let earliest_id = self.earliest_message_id(accounts).await?;
         let rows = self.reader.fetch_archive_rows(sql, &[earliest_id.0.into()]).await?;

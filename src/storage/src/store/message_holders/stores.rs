@@ -1,4 +1,7 @@
-//! Lists all message stores, for the backfill and for the scans that precede its end.
+//! Pages through all message stores. The backfill of the index `message_holders` does that, and so do erasures and
+//! renames until that index is complete.
+//!
+//! A message store is a row of `logs`. Its messages in `log_entries` have the store's number as their `owner`.
 
 use vesta_engine::StoreError;
 
@@ -31,6 +34,7 @@ impl MessageStore {
 /// The position of a scan of the message store. The default is the start.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MessageCursor {
+    /// The number of the store at which the scan continues.
     pub(crate) owner: u64,
     /// The last scanned message of `owner`.
     pub(crate) id: u64,
@@ -39,7 +43,8 @@ pub(crate) struct MessageCursor {
 }
 
 impl MessageCursor {
-    /// The position after a batch that could span `stores`.
+    /// The position after the message `id` of the store `owner`. `stores` are the ones that the last batch was allowed
+    /// to read, of which those before `owner` are complete.
     pub(crate) fn at(stores: &[MessageStore], owner: u64, id: u64) -> Self {
         Self { owner, id, stores: stores.partition_point(|it| it.number < owner) as u64 }
     }
@@ -54,8 +59,8 @@ impl MessageCursor {
         serde_json::json!([self.owner, self.id, self.stores]).to_string()
     }
 
-    /// How many message stores the next batch may span. Without this bound, each shard on Citus would read a whole
-    /// batch.
+    /// How many message stores the next batch may span: about twice as many as the last one has completed. Without this
+    /// bound, each shard on Citus would read a whole batch.
     pub(crate) fn store_limit(self) -> u64 {
         (self.stores * 2 + 1).min(STORES_PER_STATEMENT)
     }

@@ -1,4 +1,8 @@
-//! Creates and drops partitions.
+//! Maintains the archive's partitions on PostgreSQL: creates the next ones and drops the expired ones.
+//!
+//! Both are done by a *rewrite*, which replaces the partitions in a range of message ids with new ones, and copies the
+//! rows that must stay. A domain's *cutoff* is the id below which its messages have expired. A *gap* is a range of ids
+//! whose partition was removed by hand.
 //!
 //! A lease keeps nodes from repeating each other's work. Safety does not depend on it: each step is one transaction
 //! that locks and checks the state in `archive_maintenance`, so any node can continue after any step.
@@ -93,6 +97,7 @@ impl SqlStore {
 
     /// Runs the maintenance, unless another router is running it or, for a timer, has just done so.
     async fn maintain_if_due(&self, trigger: Trigger) -> Result<(), StoreError> {
+        // The lease must have been free for this long, so that all routers together make about one run per interval.
         let pause = if trigger == Trigger::Timer { RUN_INTERVAL - REFRESH_INTERVAL } else { Duration::ZERO };
         if let Some(mut run) = Run::try_start(self.reader.ready_database()?, pause).await? {
             let outcome = run.maintain().await;
@@ -149,7 +154,7 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Takes the lease if it has been free for `pause`.
+    /// Takes the lease if it has been free for `pause`. Returns `None` otherwise.
     async fn try_start(database: &'a Database, pause: Duration) -> Result<Option<Self>, DatabaseFault> {
         let id = random_step(u32::MAX)?;
         let sql = "UPDATE archive_maintenance SET runner = $1, leased_until = now() + interval '1 minute' \
@@ -247,7 +252,7 @@ impl<'a> Run<'a> {
         self.step(&BACKGROUND, "SELECT archive_discard_rewrite()", &[]).await.map(drop)
     }
 
-    /// Calls one of the maintenance functions, and retries if it gets no lock.
+    /// Renews the lease and calls one of the SQL functions `archive_…`. Retries if the function gets no lock.
     async fn step(&self, profile: &Profile, sql: &'static str, values: &[Value<'_>]) -> Result<Row, DatabaseFault> {
         let mut attempt = 1;
         loop {

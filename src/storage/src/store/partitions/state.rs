@@ -1,4 +1,8 @@
-//! Reads the state of the archive's partitions.
+//! Reads the state of the archive's partitions, from which `partition_plan` decides which ones to create and drop.
+//!
+//! Each domain has a *retention*, the time for which it keeps messages, and a *cutoff*, the message id below which they
+//! have expired. All domains share the partitions, so those are cut and dropped for one *main retention*: the shortest
+//! after which enough of the archive's messages have expired.
 
 use std::time::Duration;
 
@@ -17,7 +21,7 @@ pub(super) const BACKGROUND: Profile = Profile {
     timeout: Duration::from_secs(610),
 };
 
-/// Runs a statement that returns one row.
+/// Runs a statement that always returns one row, unless the single row of `archive_maintenance` is missing.
 pub(super) async fn fetch_one(database: &Database, profile: &Profile, sql: &'static str) -> Result<Row, DatabaseFault> {
     let row = database.fetch_rows_with(profile, sql, &[]).await?.pop();
     row.ok_or_else(|| {
@@ -57,7 +61,7 @@ pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFaul
     Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
 }
 
-/// Samples the messages to find the prevailing retention, and records it with the `inputs` that it is valid for.
+/// Samples the messages to find the main retention, and records it with the `inputs` that it is valid for.
 async fn choose_main_retention(
     database: &Database,
     retentions: &[Retention],
@@ -73,8 +77,8 @@ async fn choose_main_retention(
     Ok(retention)
 }
 
-/// The retentions in use, in ascending order. Each has the cutoff that all its domains have reached, except those that
-/// lag by an hour.
+/// The retentions in use, in ascending order. Each has the lowest cutoff among its domains. A domain whose cutoff is an
+/// hour (`$1`) or more behind the newest one of that retention is ignored.
 async fn retentions(database: &Database) -> Result<Vec<Retention>, DatabaseFault> {
     let sql = "SELECT retention_hours, MIN(before_id) AS cutoff FROM (SELECT *, MAX(before_id) OVER (PARTITION BY retention_hours) \
                AS newest FROM archive_current_cutoffs()) c WHERE before_id > newest - $1 GROUP BY 1 ORDER BY 1";

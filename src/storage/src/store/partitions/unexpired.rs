@@ -1,4 +1,5 @@
-//! Hides expired messages until their partition is dropped.
+//! Hides expired messages until their partition is dropped. A domain's *cutoff* is the message id below which its
+//! archived messages have expired.
 //!
 //! Offline messages do not expire, and must stay visible in the archive: a client that has read the archive does not
 //! receive them again. A query that reaches below the cutoff is therefore split in two, so that neither part scans
@@ -65,6 +66,7 @@ impl SqlStore {
     ) -> Result<Vec<StoredMessage>, StoreError> {
         let SplitQuery { mut older_offline, unexpired } = split;
         let newer = MessageQuery::new(reader, account, &unexpired).fetch_page().await?;
+        // Going backwards, the older part only fills the rest of the page.
         if unexpired.backwards {
             older_offline.limit -= newer.len() as u32;
         }
@@ -112,6 +114,7 @@ impl SqlStore {
             if is_last {
                 break;
             }
+            // Unarchived messages may have left the page short, so scan on in larger steps.
             query.limit = query.limit.max(SCAN_PAGE_SIZE);
         }
         found.truncate(limit);

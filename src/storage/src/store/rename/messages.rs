@@ -1,4 +1,5 @@
-//! Rewrites a renamed account's address in stored messages, in small batches and without their owners' leaders.
+//! Rewrites a renamed account's address in stored messages. It works in small batches, directly in the database, and
+//! not through the shard leaders of the messages' owners.
 //!
 //! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It is sent only if the rename is
 //! still pending after the stanza was read, so a delayed one cannot reach the messages of the old name's next owner.
@@ -56,6 +57,7 @@ impl SqlStore {
             self.readdress_store(rename, store, any_peer, from_start).await?;
         }
         self.copy_address_holders(rename).await?;
+        // Messages up to this id name an earlier account with the old address, and must not be rewritten.
         let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
         let mut first = 0;
         loop {
@@ -64,7 +66,8 @@ impl SqlStore {
             first = last.number + 1;
             let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
             let local = Vec::from_iter(local.map(|store| store.number));
-            // Conversations with the old name's earlier owners keep that name, so their rows in the index must stay.
+            // Once its conversation is readdressed, a store is removed from the index `message_holders` under the old
+            // name. But conversations with the old name's earlier owners keep that name, so then the rows must stay.
             let is_first_owner = after == 0;
             let stores_to_unlist: &[u64] = if is_first_owner { &local } else { &[] };
             let marked = self.mark_peer(&rename.old, stores_to_unlist).await?;
@@ -149,7 +152,7 @@ impl SqlStore {
         self.update_messages(rename, store, &updates).await
     }
 
-    /// Lists the store under the new address, before its messages have it.
+    /// Lists the store under the new address in the index `message_holders`, before its messages have that address.
     async fn index_new_address(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
         let mut as_peer = None;
         let mut as_address = None;

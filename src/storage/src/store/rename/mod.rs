@@ -29,7 +29,8 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[]).await?.iter().map(read_pending).collect()
     }
 
-    /// Lets a renamed account log in.
+    /// Lets a renamed account log in. Logins are blocked at first, because bans and blocks may still have its old
+    /// address.
     pub async fn allow_login_after_rename(&self, rename: &Rename) -> Result<(), StoreError> {
         let sql = "UPDATE pending_renames SET blocks_login = FALSE WHERE old_name = $1 AND account = $2";
         self.reader.fetch_rows(sql, &[Value::Jid(&rename.old), Value::Jid(&rename.new)]).await.map(drop)

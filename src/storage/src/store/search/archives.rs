@@ -1,4 +1,6 @@
-//! Looks up the owners and messages of index entries. An entry can outlive both for a while, and is then skipped.
+//! Looks up the owners and messages of entries in the full-text index. An entry can outlive both for a while, and is
+//! then skipped. An *owner number* identifies an account's message store, and a `Key` is an owner number with a message
+//! id.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,8 +14,8 @@ use crate::database::reads::Reader;
 use crate::database::{Row, Value};
 use crate::writes::search_index::{UNKNOWN_DOMAIN_KEY, domain_key};
 
-/// A domain with up to this many accounts is searched by its owners, which also excludes other domains' entries from
-/// earlier releases.
+/// A domain with up to this many accounts is searched by their owner numbers, and not by its domain key (a hash of its
+/// name). Earlier releases wrote no domain key, so a search by that key must also read other domains' old entries.
 const SMALL_DOMAIN_ACCOUNTS: usize = 50;
 
 /// An account and its owner number, unless it has no message store yet.
@@ -37,7 +39,8 @@ impl Searcher {
         rows.iter().map(|row| Ok(Archive { account: row.get("account")?, number: row.get("number")? })).collect()
     }
 
-    /// The owner numbers and domain keys under which all entries of these domains are indexed.
+    /// The numbers under which all entries of these domains are indexed: their accounts' owner numbers if all domains
+    /// are small, and otherwise their domain keys.
     pub(super) async fn keys_of_domains(&self, domains: &[&str]) -> Result<Vec<i64>, StoreError> {
         let mut owners = Vec::new();
         for domain in domains {

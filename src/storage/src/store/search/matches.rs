@@ -62,8 +62,9 @@ macro_rules! entries_of_conversation {
     };
 }
 
-/// A condition with `ALL` selects partitions and Citus shards, but no B-tree can use it, so only the GIN index remains.
-/// Each plan is made for its values, so the conditions for a missing `$periods` or `$owner` disappear.
+/// Finds the matches in one window of ids. A condition with `ALL` selects partitions and Citus shards, but no B-tree
+/// can use it, so only the GIN index remains. Each plan is made for its values, so the conditions for a missing
+/// `$periods` or `$owner` disappear.
 const WINDOW_ON_POSTGRES: &str = "SELECT owner, id FROM search_entries \
     WHERE id >= ALL (ARRAY[$start::bigint]) AND id < ALL (ARRAY[$end::bigint]) \
     AND words @@ $words::tsquery AND ARRAY[owner, domain_key] && string_to_array($keys, ',')::integer[] \
@@ -185,7 +186,8 @@ impl<'a> Matches<'a> {
         self.searcher.reader.fetch_archive_rows(statement.sql, &statement.values).await
     }
 
-    /// Returns the matches of the next window in order. If the window is crowded, narrows it and returns nothing.
+    /// Returns the matches of the next window in order. A *crowded* window has more matches than one statement reads.
+    /// It is narrowed, and nothing is returned.
     async fn search_window(&mut self) -> Result<Vec<Key>, StoreError> {
         let window = self.windows.current();
         let mut found = self.fetch_window(&window).await?.iter().map(Key::read).collect::<Result<Vec<_>, _>>()?;
@@ -212,6 +214,7 @@ impl<'a> Matches<'a> {
         let words = format!("'{}'", self.words.join("' & '"));
         let keys = super::comma_separated(self.scope.keys());
         let periods = periods(window).map(super::comma_separated);
+        // 0 tells the statement that the search is not limited to one owner.
         let owner = if let Scope::Archive { owner, .. } = self.scope { owner } else { 0 };
         values.extend([
             ("words", Value::Text(&words)),

@@ -14,6 +14,8 @@ use crate::store::SqlStore;
 
 const ACCOUNTS_PER_STEP: usize = 2_000;
 
+// Each statement selects, for every owner number in the comma-separated list `$1`, the newest archived id between `$2`
+// and `$3`.
 const NEWEST_ON_SQLITE: &str = "SELECT k.value AS number, (SELECT e.id FROM log_entries e WHERE e.owner = k.value \
     AND e.archived AND e.id > $2 AND e.id < $3 ORDER BY e.id DESC LIMIT 1) AS newest FROM json_each('[' || $1 || ']') k";
 const NEWEST_ON_POSTGRES: &str = "SELECT k::bigint AS number, (SELECT id FROM log_entries WHERE owner = k \

@@ -7,7 +7,8 @@
 use std::ops::{Range, RangeInclusive};
 
 /// A *period* is a span of ids that share their upper bits. An entry is indexed under one period of each length, which
-/// is its id shifted right by one of these. They are part of the schema.
+/// is its id shifted right by one of these. An id is a time in milliseconds shifted left by 20 bits, so the periods
+/// last about 2 seconds, 2 minutes, 2 hours and 6 days. They are part of the schema.
 const PERIOD_SHIFTS: [u32; 4] = [31, 37, 43, 49];
 /// The most periods in one statement. This many make one period of the next length.
 const PERIODS_MAX: u64 = 64;
@@ -35,7 +36,8 @@ fn round_to_longer_period(width: u64) -> u64 {
     thresholds.into_iter().find(|threshold| (threshold / 4..*threshold).contains(&width)).unwrap_or(width)
 }
 
-/// The number of matches at which a window counts as crowded.
+/// The number of matches at which a window counts as *crowded*, and must be narrowed. A window of one id cannot be
+/// narrowed, so it has no limit.
 pub(super) fn capacity(window: &Range<u64>) -> u64 {
     if window.end - window.start == 1 { u64::MAX } else { MATCHES_MAX }
 }

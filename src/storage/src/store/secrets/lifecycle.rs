@@ -1,5 +1,8 @@
 //! Turns encryption on, reports and repairs a lost key, and changes the key file. Each write is conditional on the
 //! value that was read, so these functions can be repeated, and can run on several routers at once.
+//!
+//! The secrets are encrypted with a *data key*, which is stored in the database, itself encrypted with the *key file*.
+//! A key or a secret is *lost* if this process cannot decrypt it.
 
 use std::path::Path;
 

@@ -1,4 +1,7 @@
 //! Says which values are secrets, and converts them on their way to and from the database.
+//!
+//! A secret is *lost* if this process cannot decrypt it, for example because the key file is missing. A *stand-in* is
+//! an unguessable value that takes its place.
 
 use std::sync::LazyLock;
 
@@ -15,20 +18,22 @@ use super::data_key::DataKey;
 use crate::store::SqlStore;
 use crate::store::administration::settings::StoredSetting;
 
-/// The deployment secrets that sign credentials. Stored data depends on the others, and must survive the loss of the
-/// key.
+/// The deployment secrets that sign credentials. Only these are encrypted: stored data depends on the other deployment
+/// secrets, so they must survive the loss of the key file.
 pub(super) const SIGNING_KEYS: [&str; 4] = ["fast-tokens", "dialback", "delegation", "second-factor"];
 /// The identity providers' run-time settings that hold a password or a shared key. The length is part of the released
 /// type.
 pub const SECRET_SETTINGS: [&str; 3] =
     ["authentication.ldap.bind_password", "authentication.oidc.client_secret", "authentication.jwt.secret"];
-/// Begins a value of the module `shared_state`. Its leases begin otherwise, and keep working without the key.
+/// The first bytes of a value of the module `shared_state`. The module's leases begin with other bytes and are not
+/// encrypted, so they keep working without the key.
 pub(super) const SHARED_VALUE_START: &[u8] = b"<value";
 /// A stand-in is a URL that never resolves, so that it is valid for a webhook's URL as well as for a key.
 const STAND_IN_PREFIX: &str = "https://lost-secret.invalid/";
 
-/// Replaces a lost secret in this process. Omitting the secret could turn a check off, or invalidate all run-time
-/// settings. A stand-in may be sent to another server as a password, so it reveals nothing about those for other names.
+/// Returns the value that replaces a lost secret in this process. Omitting the secret could turn a check off, or
+/// invalidate all run-time settings. A stand-in may be sent to another server as a password, so it is an HMAC of
+/// `name`, and reveals nothing about the stand-ins of other secrets.
 fn stand_in(name: &str) -> Result<String, StoreError> {
     static SEED: LazyLock<Result<String, StoreError>> = LazyLock::new(random_key);
     let key = Key::new(HMAC_SHA256, SEED.as_ref().map_err(StoreError::clone)?.as_bytes());

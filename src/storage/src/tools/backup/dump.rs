@@ -109,6 +109,8 @@ async fn merge_worker_tables(source: &mut PgConnection, target: &mut SqliteConne
     for table in layout::CLAIMED_TABLES {
         copy_table(source, target, table).await?;
     }
+    // The workers' inbox values and last message ids take precedence over the coordinator's. `secure_delete` overwrites
+    // the two temporary tables, so that the file keeps no second copy of their rows.
     let sql = "INSERT INTO account_data SELECT account, key, value FROM inbox_values JOIN logs ON number = owner WHERE account IS NOT NULL \
                ON CONFLICT DO UPDATE SET value = excluded.value; \
                UPDATE logs SET last_id = c.last_id FROM message_claims c WHERE number = owner AND logs.last_id < c.last_id; \
@@ -116,9 +118,9 @@ async fn merge_worker_tables(source: &mut PgConnection, target: &mut SqliteConne
     target.execute(sql).await.map(drop)
 }
 
-/// Copies a distributed table a few owners at a time, because the coordinator buffers each result on its disk. The
-/// workers' snapshots are newer than the coordinator's, so this also leaves out owners that the copy of `logs` lacks. A
-/// restored database would give their numbers to new accounts.
+/// Copies one table. A table that Citus has distributed is read a few owners at a time, because the coordinator buffers
+/// each result on its disk. The workers' snapshots are newer than the coordinator's, so this also leaves out owners
+/// that the copy of `logs` lacks. A restored database would give their numbers to new accounts.
 async fn copy_table(source: &mut PgConnection, target: &mut SqliteConnection, table: &str) -> sqlx::Result<()> {
     let is_by_owner = layout::TABLES.contains(&table) || layout::CLAIMED_TABLES.contains(&table);
     if !is_by_owner || Layout::read(source, table).await? == Layout::Local {

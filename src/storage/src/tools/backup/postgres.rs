@@ -85,7 +85,8 @@ impl PostgresDatabase {
         let placements = layout::placements(&mut self.connection).await?;
         let foreign_tables = dump::copy_tables(&mut self.connection, version, to).await?;
         self.connection.execute("COMMIT").await?;
-        // In a worker's snapshot, a shard that has arrived later looks empty.
+        // A Citus shard that has moved to a worker after that worker's snapshot began looks empty, so the copy would
+        // lack its messages.
         if layout::placements(&mut self.connection).await? != placements {
             return Err(SnapshotError::ShardsMoved);
         }
@@ -134,6 +135,7 @@ impl PostgresDatabase {
         if self.connection.fetch_optional(sql).await?.is_none() {
             return Ok(false);
         }
+        // Check again, because the connection may belong to a process that has just stopped.
         tokio::time::sleep(DISCONNECT_DELAY).await;
         Ok(self.connection.fetch_optional(sql).await?.is_some())
     }

@@ -1,5 +1,8 @@
-//! Distributes the archive. Each step commits by itself and follows from the catalogs, so another run continues an
-//! interrupted one.
+//! Moves the archive's tables from the Citus coordinator to its workers. A *shard* here is a Citus shard of a table. An
+//! *online* copy lets routers keep writing, and a copy under a lock blocks them.
+//!
+//! Each step commits by itself, and Citus's catalogs show which steps remain, so another run continues an interrupted
+//! one.
 
 use sqlx::{Executor, PgConnection};
 
@@ -19,8 +22,9 @@ const DEFAULT_SHARDS_MIN: u32 = 16;
 const SMALL_ARCHIVE_ROWS: u32 = 10_000;
 /// How long an online copy waits for running writes at its end. After a timeout, the copy begins again.
 const ONLINE_LOCK_TIMEOUT: &str = "4s";
-/// Uses one connection for each worker instead of one for each shard. Also abandons a rewrite of partitions, whose
-/// triggers Citus refuses, and drops a foreign key that cannot span nodes.
+/// The statements that begin a transaction which hands tables to Citus. They make Citus use one connection for each
+/// worker instead of one for each shard. They also abandon a rewrite of partitions, whose triggers Citus refuses, and
+/// drop a foreign key that cannot span nodes.
 const PRELUDE: &str = "SET LOCAL citus.multi_shard_modify_mode = 'sequential'; SET LOCAL citus.shard_replication_factor = 1; \
     SELECT archive_discard_rewrite(); DO 'BEGIN ALTER TABLE message_holders DROP CONSTRAINT IF EXISTS message_holders_owner_fkey; END';";
 

@@ -6,7 +6,8 @@ pub(crate) const MESSAGES: &str = "log_entries";
 pub(crate) const SEARCH_INDEX: &str = "search_entries";
 /// The tables that a distribution copies. The others are colocated with the first.
 pub(crate) const TABLES: [&str; 3] = [MESSAGES, SEARCH_INDEX, "message_holders"];
-/// The tables that are empty before the distribution, which ends with them.
+/// The tables that routers fill only once they claim accounts on the workers. They are empty until then, so a
+/// distribution handles them last, without a copy.
 pub(crate) const CLAIMED_TABLES: [&str; 2] = ["message_claims", "inbox_values"];
 
 /// Where a table's rows are.
@@ -60,7 +61,8 @@ pub(super) async fn has_local_copy(connection: &mut PgConnection, table: &str) -
     is_true(connection, &format!("pg_relation_size('{table}') > 0 OR {condition}")).await
 }
 
-/// A value that changes whenever a shard of the archive is moved or split. `None` if Citus does not manage the archive.
+/// The ids of the archive's shard placements, which change whenever a shard is moved or split. `None` if Citus does not
+/// manage the archive.
 pub(crate) async fn placements(connection: &mut PgConnection) -> sqlx::Result<Option<Vec<i64>>> {
     if !has_extension(connection).await? {
         return Ok(None);

@@ -77,7 +77,8 @@ pub enum DistributeError {
 impl From<DatabaseFault> for DistributeError {
     fn from(fault: DatabaseFault) -> Self {
         let reason = fault.to_string();
-        // Only a superuser can read this setting in advance.
+        // The copy fails like this if `output_plugin_libraries` lacks Citus. The check before the copy can miss that,
+        // because only a superuser can read the setting.
         if reason.contains("may not be used as an output plugin") {
             return Self::NotOnline(requirements::ALLOW_OUTPUT_PLUGIN);
         }

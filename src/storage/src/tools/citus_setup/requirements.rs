@@ -39,8 +39,8 @@ impl SqlStore {
         self.query(RECORD_SUPPORT, &[SUPPORT_KEY.into()]).await.map(drop)
     }
 
-    /// Records likewise that all routers claim their accounts on Citus workers, so that they may bypass the
-    /// coordinator.
+    /// Records that all routers support claims, by which a shard's leader fences an account on its Citus worker.
+    /// Routers may then write to the workers without the coordinator.
     pub async fn allow_claims(&self) -> Result<(), StoreError> {
         self.query(RECORD_SUPPORT, &["claims-supported".into()]).await?;
         Ok(self.database.refresh_workers().await?)
@@ -52,6 +52,7 @@ pub(super) async fn check_coordinator(connection: &mut PgConnection) -> Result<(
     if !has_extension(connection).await? {
         return Err(DistributeError::NoExtension);
     }
+    // In Citus's catalogs, the coordinator is the node group 0.
     if !is_true(connection, "groupid = 0 FROM pg_dist_local_group").await? {
         return Err(DistributeError::NotCoordinator);
     }

@@ -1,5 +1,8 @@
-//! Turns the changes that a worker stores into statements. The accounts of one Citus shard share their inserts. All
-//! statements are idempotent.
+//! Turns the changes that a Citus worker stores into the statements of one `Call`, which the worker runs atomically.
+//! The accounts of one Citus shard share their inserts. All statements are idempotent.
+//!
+//! An `owner` is the number of an account's message store. A *claim* lets a leader write an account's data on the
+//! worker without the coordinator (see `claims`).
 
 use std::collections::BTreeMap;
 
@@ -21,8 +24,10 @@ use crate::writes::search_index::{domain_key, indexed_words};
 #[derive(Clone, Copy)]
 pub(super) struct Options {
     pub(super) has_search_index: bool,
+    /// Whether all routers support claims, so that inbox values are stored on the workers.
     pub(super) allows_claims: bool,
-    /// Whether the coordinator's copies stay unchanged.
+    /// Whether the call runs without a transaction on the coordinator. Values that both nodes store (`Home::Both`) then
+    /// change only on the worker.
     pub(super) skips_coordinator: bool,
 }
 
@@ -227,8 +232,8 @@ fn add_inbox_values<'a>(call: &mut Call<'a>, values: BTreeMap<(i64, &'a str), Op
         let key = literal(key);
         match value {
             None => call.add(format!("DELETE FROM inbox_values WHERE owner = {owner} AND key = {key}"), None),
-            // The coordinator has the key if the worker has it. So the call may update an existing row, but must
-            // fail if the key is new.
+            // Both nodes must have a row for this key, but this call cannot insert the coordinator's. So it may only
+            // update an existing row. For a new key it fails, and the write is repeated through the coordinator.
             Some(_) if home == Home::Both && options.skips_coordinator => {
                 let sql =
                     format!("UPDATE inbox_values SET value = $1 WHERE owner = {owner} AND key = {key} RETURNING owner");

@@ -1,9 +1,11 @@
-//! A leader *claims* an account in a transaction that passes the coordinator's fence: it stores a random token beside
-//! the account's messages. From then on, that token is its fence. The next claim waits for the running writes, and
-//! makes all later ones fail.
+//! Lets a shard's leader write an account's messages and inbox on a Citus worker, without the coordinator.
 //!
-//! The token is not the leader's term, because a call that has timed out can still arrive. The retry claims the account
-//! again.
+//! The leader first *claims* the account: in a transaction that passes the coordinator's fence, it stores a random
+//! token beside the account's messages. Each later write checks that token in place of the fence. The next claim waits
+//! for the running writes, and makes all later ones fail.
+//!
+//! The leader's term could not serve as the token, because a call that has timed out can still arrive. The retry claims
+//! the account again with a new token, so the late call fails.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -53,13 +55,15 @@ fn covers_change(location: &Location, write: &QueuedWrite, change: &Change) -> b
     let allows_claims = true;
     match Home::of(change, allows_claims) {
         Home::Worker => !delivers_expired(change, location),
-        // A reader's position that is stored together with a message only updates the worker's copy.
+        // Both nodes store a reader's position in a room. When it is written together with a message, only the worker's
+        // copy is updated.
         Home::Both => matches!(change, Change::DataPut { .. }) && messages(write).next().is_some(),
         Home::Coordinator => false,
     }
 }
 
-/// Whether a change delivers an offline message that pruning has skipped, so that the message store is due again.
+/// Whether a change delivers an offline message that has expired. Pruning has skipped it, and must now visit the
+/// message store again. Only the coordinator can record that.
 pub(super) fn delivers_expired(change: &Change, location: &Location) -> bool {
     matches!(change, Change::LogSettle { from, .. } if from.0.cast_signed() < location.oldest_id)
 }
@@ -104,7 +108,8 @@ fn by_shard(locations: &Locations) -> BTreeMap<i64, Vec<ClaimedAccount<'_>>> {
     shards
 }
 
-/// Stores the locations' claims. With its name, a claim also tells readers that the worker has the account's inbox.
+/// Adds the statements that store the locations' claims. With `has_names`, each claim also has its account's name,
+/// which tells readers that the worker has the account's inbox.
 pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: bool) {
     for claims in by_shard(locations).into_values() {
         let rows = comma_separated(claims.iter().map(|ClaimedAccount { account, owner, token }| {

@@ -1,4 +1,6 @@
-//! Passes each write to its lane. The store's writers forward all their writes here once the archive is distributed.
+//! Passes each write to its *lane*: a queue with a task and connections of its own. Each Citus worker has a lane, and
+//! two more take the writes for the coordinator. The store's writers forward all their writes here once the archive is
+//! distributed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -43,6 +45,7 @@ struct Dispatcher {
 /// Starts a dispatcher and returns its queue. It ends once the queue's senders are dropped and all writes are answered.
 pub(crate) fn start(context: LaneContext, tasks: &TaskTracker) -> mpsc::Sender<QueuedWrite> {
     let (sender, writes) = mpsc::channel(WRITES_PER_BATCH_MAX);
+    // SQLite is never distributed, so nothing is sent to this queue.
     let Database::Postgres(server) = &*context.database else { return sender };
     let layout = server.archive.clone();
     let (finished, reports) = mpsc::channel(REPORTS_MAX);
@@ -113,7 +116,8 @@ impl Dispatcher {
                 .reply
                 .send(Err(StoreError::Unavailable("too many writes are waiting for one Citus node".into())));
         }
-        // A deferred write in another lane would hold up the account's next message.
+        // Only a write for a worker may wait to share a commit. In another lane, a waiting write would hold up the
+        // account's next message.
         write.is_deferrable &= write.operation.uses_worker();
         if let Some(routed) = self.order.admit(RoutedWrite { lane, write }) {
             self.enqueue(routed);

@@ -1,8 +1,10 @@
-//! Fencing for lanes' transactions. Each reads the fences at its start, and again just before its commit, so that it
-//! holds no fence while it waits for a worker.
+//! Rejects a stale leader's writes on Citus. A shard's *fence* is the generation and term of its newest leader, and is
+//! stored on the coordinator. Each transaction reads the fences at its start, and again just before its commit, so that
+//! it holds no lock on them while it waits for a worker.
 //!
 //! Citus cannot interrupt a commit on a worker that hangs, not even for `pg_terminate_backend`. So a new leader does
-//! not wait for the commits that change only a worker. Their locks on the claims delay it only for those accounts.
+//! not wait for the commits that change only a worker. Those commits lock their accounts' claims (see `claims`), which
+//! delays the new leader only for those accounts.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -71,7 +73,9 @@ pub(super) async fn advance(
     allows_claims: bool,
 ) -> Result<(), DatabaseFault> {
     if !allows_claims {
-        // A new generation's accounts may have other shards, so `add_legacy_locks` does not wait for its predecessor.
+        // Without claims, a new leader waits for its predecessor through the per-shard locks of `add_legacy_locks`. In
+        // a new generation, accounts may belong to other shards, so those locks do not suffice. `FOR UPDATE` then waits
+        // for the transactions that hold the old fence.
         for fence in fences {
             let sql = "SELECT FROM fences WHERE shard = $1 AND generation < $2 FOR UPDATE";
             let [shard, generation, ..] = fence_values(fence);

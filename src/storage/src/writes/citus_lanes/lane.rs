@@ -1,5 +1,9 @@
 //! A lane commits one queue's writes on its own connections. Each worker has a lane, so a worker that is down, or
 //! blocked by a shard move, delays only its own accounts.
+//!
+//! A write takes one of two paths. If the leader has already claimed its account on the worker (see `claims`), and the
+//! write needs nothing from the coordinator, the claim *covers* it, and one call to the worker stores it. All other
+//! writes, and those whose call fails, run in a transaction on the coordinator.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -50,6 +54,7 @@ pub(super) struct Lane {
     connection: Option<Connection>,
     /// The idle connection to the worker, with the link that has opened it.
     worker_connection: Option<(Arc<Link>, Connection)>,
+    /// The rows of the index `message_holders` that are known to be stored.
     holders: HolderCache,
     /// The last transaction that stored data on a worker.
     last_commit: Option<WorkerTransaction>,
@@ -155,6 +160,7 @@ impl Lane {
                     self.layout.locations.lock().forget_claim(account);
                 }
                 covered.extend(others);
+                // A transaction on the coordinator needs its writes sorted by shard.
                 covered.sort_by_key(|write| write.fence.shard);
                 covered
             }
@@ -197,7 +203,7 @@ impl Lane {
         };
         let outcome = call.run(&mut connection, worker).await;
         METRICS.direct_transactions.inc_by(outcome.is_ok().into());
-        // A connection's failure ends its link.
+        // Keep the connection even after an error. If it has failed, its link ends, and the check above discards it.
         self.worker_connection = Some((link.clone(), connection));
         outcome
     }
@@ -290,7 +296,8 @@ impl Lane {
         if let Some(transaction) = on_worker {
             METRICS.worker_transactions.inc();
             self.check_for_lost_commits(transaction);
-            // PostgreSQL does not flush a commit without changes, and may use its id again after a crash.
+            // Remember only a transaction that has stored messages. PostgreSQL does not flush a commit without changes,
+            // and may use its id again after a crash, which would look like a lost commit.
             if archived > 0 {
                 self.last_commit = Some(transaction);
             }
@@ -300,7 +307,8 @@ impl Lane {
         }
     }
 
-    /// Reports a worker that has lost commits. Otherwise, its transaction ids only grow.
+    /// Reports a worker that has lost commits. A worker's transaction ids only grow, so an id at or below that of an
+    /// earlier commit reveals the loss.
     fn check_for_lost_commits(&mut self, (worker, id): WorkerTransaction) {
         let lost_commit =
             self.last_commit.take_if(|(earlier_worker, earlier_id)| *earlier_worker == worker && id <= *earlier_id);
@@ -327,8 +335,9 @@ async fn in_time<T>(name: &str, operation: impl Future<Output = Result<T, Databa
     timeout(OPERATION_TIMEOUT, operation).await.unwrap_or_else(|_| Err(DatabaseFault::timed_out(name)))
 }
 
-/// Splits a batch so that a leader does not fence writes that were queued before its own, and so that the owner numbers
-/// of a part's messages stay valid. The last part is the oldest.
+/// Splits a batch at two kinds of boundary. Between two leaders of one shard, the newer one's fence would reject the
+/// writes that were queued before its own. Between ordinary writes and those that create, remove or rename accounts,
+/// the owner numbers that a transaction has looked up would become stale. The parts are returned newest first.
 fn split_batch(mut writes: Vec<QueuedWrite>) -> Vec<Vec<QueuedWrite>> {
     let is_boundary = |pair: &[QueuedWrite]| {
         let has_other_leader = pair[0].fence.shard == pair[1].fence.shard && pair[0].fence != pair[1].fence;

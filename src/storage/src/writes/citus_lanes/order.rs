@@ -1,5 +1,5 @@
-//! Keeps each account's writes in order although lanes run concurrently. An account uses one lane at a time, and its
-//! writes for another lane are held until that lane has answered.
+//! Keeps each account's writes in order although *lanes*, the write queues for Citus, run concurrently. An account uses
+//! one lane at a time, and its writes for another lane are held until the current lane has answered.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -58,6 +58,7 @@ impl ActiveAccount {
     /// Takes the oldest held write, if it cannot overtake an earlier one.
     fn release(&mut self) -> Option<RoutedWrite> {
         let next = self.held.front()?;
+        // Every lane has a connection to the coordinator, so such a write can follow the earlier ones in their lane.
         let suits_any_lane = !next.write.operation.uses_worker() && !next.write.operation.changes_owner();
         if self.writes_in_lane == 0 {
             self.lane = next.lane;

@@ -1,6 +1,9 @@
 //! Runs a batch of writes in one fenced transaction on the coordinator, which changes at most one worker and claims its
 //! accounts there. Citus then commits on the worker first, in one phase. So an acknowledged message is visible to every
 //! later read.
+//!
+//! A *claim* lets the leader's later writes go to the worker directly (see `claims`). A write *changes owners* if it
+//! creates, removes or renames an account, and so changes which message store a name has.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -79,6 +82,7 @@ pub(super) async fn execute(
     if StoredFences::read(connection, &shards, lock).await? != fences {
         return Err(DatabaseFault::Contended("a shard's leader has changed during the transaction".into()));
     }
+    // The lane caches the returned claims, and uses them to bypass the coordinator.
     locations.0.retain(|_, it| allows_claims && it.claim.is_some());
     Ok(Executed::Applied { outcomes, on_worker, claimed: locations })
 }
@@ -136,8 +140,8 @@ fn fence_lock(writes: &[QueuedWrite], worker: Option<WorkerId>, allows_claims: b
 }
 
 /// Begins a transaction in which no write's fence is newer than the stored one. A new leader's fence is committed
-/// beforehand, so that its exclusive lock never waits for a worker. Also returns whether claims are allowed, which is
-/// true if an earlier leader has used any.
+/// beforehand, so that its exclusive lock never waits for a worker. Also returns whether claims are allowed. If the
+/// cached flag says no, the database is asked, because an earlier leader may already have used claims.
 async fn begin(
     connection: &mut Connection,
     writes: &[QueuedWrite],
@@ -189,7 +193,7 @@ async fn claiming_call<'a>(
         let Some(location) = locations.0.get_mut(write.account.as_str()) else { continue };
         location.claim = Some(Claim { fence: write.fence, token: random_token()? });
         if write.operation.data_changes().iter().any(|change| claims::delivers_expired(change, location)) {
-            // This makes the message store due for pruning.
+            // Pruning has skipped this expired message while it was undelivered, so it must visit the store again.
             location.oldest_id = 0;
             connection
                 .execute("UPDATE logs SET oldest_id = 0 WHERE number = $1", &[Value::Integer(location.owner)])
