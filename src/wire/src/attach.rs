@@ -181,8 +181,8 @@ pub enum ToRouter {
         /// For each room that the session is in, the id of the newest message received from it.
         high_water_marks: HighWaterMarks,
     },
-    /// Confirms that the connection manager has received every [`ToManager::Deliver`] up to `last_receipt`. Both the
-    /// manager and the router now have a copy of the stanzas that must be retained.
+    /// Confirms that the connection manager has received every [`ToManager::Deliver`] up to `last_receipt`. The router
+    /// and the manager then each have a copy of those stanzas, so they survive the failure of either.
     Taken {
         /// The highest receipt number received.
         last_receipt: u64,

@@ -1,4 +1,4 @@
-//! Names the stanzas that an account's erasure removes from a session's queue.
+//! Identifies the stanzas that an account's erasure removes from a session's queue of unacked stanzas.
 //!
 //! The shard's leader, the connection manager and the replicated state each hold a copy of that queue, and a new leader
 //! restores its own from the other two. All three apply the same [`ErasedStanzas`].
@@ -67,5 +67,6 @@ pub fn without_status(stanza: &Envelope) -> Option<Envelope> {
     if removed_count == 0 {
         return None;
     }
+    // Removing a child has recomputed the flags from the XML, which drops those that servers set.
     Some(Envelope { flags: stanza.flags, ..copy })
 }

@@ -19,7 +19,8 @@ use crate::{Epoch, NodeId, Sequence, SessionId, ShardId, Term};
 /// The most requests that one [`FromOwner::Done`] covers.
 pub const REQUESTS_PER_DONE_FRAME_MAX: u32 = 65_536;
 
-/// Identifies where a stanza entered the cluster, so that a retransmission can be deduplicated (P2).
+/// Identifies where a stanza entered the cluster, so that a retransmission can be deduplicated (guarantee P2 in
+/// `docs/guarantees.md`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct IngressId {
     /// The sender's session.

@@ -83,7 +83,8 @@ impl ReceivedMessages {
         self.0.as_ref().map_or(&NO_DEDUP_KEYS, |received| &received.unstored_dedup_keys)
     }
 
-    /// Records a stanza as received. Feed messages are skipped, because their ids belong to their source's store.
+    /// Records a stanza as received. A room's messages to its subscribers (`Flags::FEED`) are skipped, because their
+    /// ids belong to the room's store, and not to the account's.
     pub fn record_stanza(&mut self, stanza: &Envelope) {
         if stanza.flags.has(Flags::FEED) {
             return;
@@ -94,10 +95,12 @@ impl ReceivedMessages {
         }
         let id = stanza.account_stored_id();
         self.record_id(id);
+        // An offline message is delivered with a delay stamp.
         if stanza.flags.has(Flags::DELAY) {
             self.record_offline_id(id);
         }
-        // A client may resend a stored message from a new session, so the origin id is recorded too.
+        // A client may resend a stored message from a new session, so the origin id is recorded too. A copy for this
+        // session, such as a carbon, is not the message itself, so it must not suppress the original.
         if let Some(received) = &mut self.0
             && !stanza.flags.has(Flags::SESSION_COPY)
         {
@@ -183,7 +186,8 @@ impl ReceivedMessages {
     }
 }
 
-/// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
+/// How many rooms are remembered per session, at 16 bytes each, which bounds its memory (guarantee P7). The most
+/// recently active ones are kept.
 const TRACKED_ROOMS_MAX: usize = 20_480;
 
 /// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
@@ -227,6 +231,7 @@ impl HighWaterMarks {
 
     /// Records a room's message as received.
     pub fn record(&mut self, entry: BroadcastEntry) {
+        // A fast path: the room is already the most recently active one.
         if let Some(last) = self.0.last_mut()
             && last.sender_hash == entry.sender_hash
         {

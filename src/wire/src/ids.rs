@@ -24,7 +24,8 @@ pub struct SessionId {
     pub number: u64,
 }
 
-/// Numbers the streams that carry a session, and increases with each resumption. Only the newest epoch may write (P6).
+/// Numbers the streams that carry a session, and increases with each resumption. Only the newest epoch may write
+/// (guarantee P6 in `docs/guarantees.md`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Epoch(pub u32);
 

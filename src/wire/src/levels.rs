@@ -3,7 +3,7 @@
 
 /// New archive ids are opaque.
 pub const OPAQUE_IDS: u32 = 6;
-/// Modules' per-session state is replicated. Until then the slots stay unset.
+/// Modules' per-session state is replicated. Below this version, modules cannot set that state.
 pub const SESSION_SLOTS: u32 = 6;
 /// Managers trace an account on request.
 pub const TRACE_ACCOUNT: u32 = 6;
@@ -13,7 +13,7 @@ pub const RELAY: u32 = 6;
 pub const LOGIN: u32 = 6;
 /// Managers hold the streams of other servers and components.
 pub const PEER_CALLS: u32 = 6;
-/// Routers are told of changes to groups, and a broadcast can go to a whole domain.
+/// Routers are told of changes to groups of users, and a broadcast can go to a whole domain.
 pub const GROUP_SIGNALS: u32 = 7;
 /// Rooms can refer to groups.
 pub const GROUP_REFERENCES: u32 = 7;
@@ -27,15 +27,16 @@ pub const RENAME: u32 = 7;
 pub const JOIN_HISTORY: u32 = 7;
 /// Managers send batches of logins. An older router would mistake one for a report.
 pub const LOGIN_HISTORY: u32 = 7;
-/// An older router would take a Kerberos login for one with a client certificate, which opens any account.
+/// Managers accept Kerberos logins. An older router would take a Kerberos login for one with a client certificate,
+/// which opens any account.
 pub const KERBEROS: u32 = 7;
-/// A rollback of the database resets the shards. Until then they continue.
+/// A rollback of the database resets the shards. Below this version, they keep their state.
 pub const RESET: u32 = 7;
 /// The number of shards can change.
 pub const RESHARDING: u32 = 8;
 /// Routers can request clients' acks.
 pub const ACK_REQUESTS: u32 = 8;
-/// Routers work with distributed tables.
+/// Routers work with tables that Citus has distributed.
 pub const CITUS: u32 = 8;
 /// A broadcast can be a feed message to subscribed accounts.
 pub const FEEDS: u32 = 9;

@@ -1,6 +1,6 @@
 //! Decides how long a frame may wait to share a batch. A batch costs both nodes far more than a frame: a system call, a
-//! TLS record and several wake-ups. A quiet link delays only acks. A busy link spaces its batches, unless one carries a
-//! frame that a person waits for.
+//! TLS record and several wake-ups. A link is *quiet* or *busy*, depending on its recent rate of batches. A quiet link
+//! delays only acks. A busy link spaces its batches, unless one carries a frame that a person waits for.
 
 use std::time::Duration;
 

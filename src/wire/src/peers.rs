@@ -141,7 +141,7 @@ fn step_from_text(line: &str) -> Notice {
     }
 }
 
-/// Returns a successful step as it is.
+/// Tells a successful step of a connection log from the failure that ends it. Returns a successful step unchanged.
 ///
 /// # Errors
 /// The cause, if the step has failed.

@@ -1,4 +1,4 @@
-//! Conversions for `forward.proto`: frames between routers.
+//! Conversions for `forward.proto`: frames between routers. A shard's *owner* is the router that leads it.
 
 use vesta_xmpp::Jid;
 

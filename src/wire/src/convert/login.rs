@@ -148,6 +148,7 @@ pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManag
     let verdict = match message.verdict.ok_or(MalformedMessage("verdict"))? {
         Proto::Salt(login_verdict::Salt { salt, iterations }) => Verdict::Salt { salt: salt.into(), iterations },
         Proto::Granted(grant) => Verdict::Granted(grant_from_proto(grant)?),
+        // A condition that this version does not know counts as temporary.
         Proto::Denied(name) => {
             Verdict::Denied(SaslCondition::from_name(&name).unwrap_or(SaslCondition::TemporaryAuthFailure))
         }

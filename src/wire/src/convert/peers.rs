@@ -1,4 +1,6 @@
 //! Conversions for `peers.proto`: requests and replies about streams to other servers and components.
+//!
+//! The `.proto` file calls the text of a connection log `steps`. A `queue` is the address of a peer's outbound queue.
 
 use std::sync::Arc;
 

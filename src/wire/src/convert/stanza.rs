@@ -35,9 +35,9 @@ pub struct WireEnvelope {
     envelope: Arc<Envelope>,
     /// The cached encoded length of an outgoing stanza. Encoding a batch asks for it at each nesting level.
     length: Option<usize>,
-    /// Whether a known stanza kind was decoded.
+    /// Whether a known stanza kind was decoded. If not, the conversion to an `Envelope` fails.
     has_kind: bool,
-    /// Whether an invalid address was decoded.
+    /// Whether an invalid address was decoded. If so, the conversion to an `Envelope` fails.
     has_bad_address: bool,
 }
 

@@ -145,13 +145,14 @@ async fn await_reply<T>(call: impl Future<Output = Result<Response<T>, Status>>)
     with_timeout(ADMINISTRATION_TIMEOUT, call).await.map_err(|status| status_to_error(&status))
 }
 
-/// The metadata key of an error's notice.
+/// The metadata key of an error's notice: its message with a code and arguments, as JSON.
 const NOTICE_KEY: &str = "vesta-notice-bin";
 /// A larger notice travels only as text, because HTTP/2 limits the size of headers.
 const NOTICE_BYTES_MAX: usize = 4096;
 
 impl From<AdministrationError> for Status {
     fn from(error: AdministrationError) -> Self {
+        // `administration_error` reverses this mapping. gRPC's own `Unavailable` is left to failures of the transport.
         let code = match &error {
             AdministrationError::Exists => Code::AlreadyExists,
             AdministrationError::NotFound(_) => Code::NotFound,

@@ -1,7 +1,8 @@
-//! Batches frames into gRPC messages. A batch carries many frames, plus credits for the opposite direction.
+//! Batches frames into gRPC messages. A batch carries many frames, plus credits for the opposite direction. Each
+//! *credit* allows the peer to send one more frame.
 //!
-//! A connection manager gets a fan-out stanza in one frame per shard. Consecutive frames of a batch that have the same
-//! stanza carry it only once, in the first frame.
+//! A *fan-out* stanza has no `to`, because its frame lists the recipients. A connection manager gets one such frame per
+//! shard. Consecutive frames of a batch that have the same stanza carry it only once, in the first frame.
 //!
 //! If the peer understands [runs](super::runs), consecutive frames with a common stanza or recipient are also nested in
 //! the first of them. Those nested frames are its *run*.

@@ -103,7 +103,8 @@ where
                     close_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
                 }
             },
-            // Move the owner's frames into the outbox. A count of 0 means that the owner has dropped its sender.
+            // Move the owner's frames into the outbox. A count of 0 means that the owner has dropped its sender. The
+            // pump then ends, once the outbox is flushed.
             count = from_owner.recv_many(&mut owner_frames, capacity), if capacity > 0 => {
                 if count > 0 {
                     outbox.add_all(&mut owner_frames, flush_timer.as_mut());

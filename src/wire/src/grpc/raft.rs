@@ -131,6 +131,7 @@ impl RaftDialer for GrpcDialer {
     }
 
     async fn has_exited(&self, router: &RouterInfo) -> bool {
+        // Only a refused connection proves that no process listens. A timeout may be a network partition.
         let dialled = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&*router.address)).await;
         matches!(dialled, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
