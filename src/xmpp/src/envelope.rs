@@ -392,6 +392,7 @@ impl Envelope {
             return None;
         }
         if self.flags.has(Flags::SESSION_COPY) {
+            // Invert the sender and negate the origin, so that a session can receive both the copy and the original.
             // Negation keeps an origin of 0, which means that there is no origin id.
             return Some(DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() });
         }

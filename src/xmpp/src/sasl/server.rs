@@ -252,6 +252,7 @@ impl Exchange {
             BindingFlag::Bound(kind) if plus => {
                 self.context.bindings.data(kind).ok_or(malformed("the channel binding's type is not offered"))
             }
+            // The client supports channel binding but saw no `-PLUS` mechanism, so the offer was altered in transit.
             BindingFlag::NotOffered if !plus && is_plus_offered => Err(SaslFailure {
                 condition: SaslCondition::NotAuthorized,
                 text: Some("channel binding is offered, but the offer did not reach the client".into()),

@@ -116,6 +116,7 @@ impl Scanner {
         let space = leading_whitespace_len(input);
         if space > 0 {
             *input = &input[space..];
+            // An XML declaration may not follow white space.
             if self.stage == Stage::Start {
                 self.stage = Stage::Prolog;
             }
@@ -160,7 +161,8 @@ impl Scanner {
         if result.is_ok() {
             *input = &[];
         } else {
-            // Keep only the bytes of earlier calls, so that `abandon_item` can return them to a skipping scanner.
+            // The item has failed, and `input` is not advanced. Keep only the bytes of earlier calls, so that a caller
+            // that skips the item gets each byte once: from `abandon_item` or from `input`.
             bytes.truncate(buffered_len);
             *state = ItemState::new(state.limits);
         }

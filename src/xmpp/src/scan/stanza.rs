@@ -85,7 +85,7 @@ impl StanzaSummary {
             return Ok(());
         }
         let namespace = as_text(namespace)?;
-        // An IQ's payload, in any namespace, selects its handler: RFC 6120 §8.2.3.
+        // An IQ's payload, in any namespace, selects its handler (RFC 6120 §8.2.3). An `<error/>` is not a payload.
         let is_payload = !(is_content_namespace && name == b"error");
         if is_payload && self.payload_name.is_none() {
             self.payload_name = Some(Name::new(namespace, as_text(name)?));

@@ -109,6 +109,7 @@ impl Initiating {
 
     /// Chooses a mechanism from the server's features and sends its first message, with SASL2 where possible.
     pub(super) fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
+        // SASL2 needs a user agent and TLS. `channel_bindings` is `None` on a plaintext connection.
         let may_use_sasl2 = self.options.agent.is_some() && self.channel_bindings.is_some();
         let sasl2 = if may_use_sasl2 { features.child(ns::SASL2, "authentication") } else { None };
         let offered = mechanism_names(sasl2.or(features.child(ns::SASL, "mechanisms")));
@@ -251,7 +252,8 @@ impl Initiating {
 
     /// Handles `<continue/>`: selects the first SCRAM upgrade task (XEP-0480) that the client supports.
     fn begin_upgrade(&mut self, login: &mut Login, element: &Element) -> Result<Action, Failure> {
-        // Only a server that has proved its knowledge of the password gets a key derived from it.
+        // Only a server that has proved its knowledge of the password gets a key derived from it. If `upgrade_hash` is
+        // set, the server has done so before an earlier task.
         let may_upgrade = matches!(login.kind, LoginKind::Password(_)) || login.upgrade_hash.is_some();
         self.verify_server_proof(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
         let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
@@ -280,6 +282,7 @@ impl Initiating {
     fn on_failure(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         let mut failure = SaslFailure::from_element(element);
         failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));
+        // A temporary failure says nothing about the token, so the token is kept.
         let is_token_refused =
             matches!(login.kind, LoginKind::Token(_)) && failure.condition != SaslCondition::TemporaryAuthFailure;
         if !is_token_refused {
@@ -287,6 +290,7 @@ impl Initiating {
         }
         self.options.token = None;
         let features = self.unauthenticated_features.take().ok_or_else(|| failure.clone())?;
+        // If no other credential can be used, report the token's failure.
         self.authenticate(&features, random).map_err(|_| failure.into())
     }
 
@@ -319,6 +323,7 @@ impl Initiating {
                 return Ok((State::Finished, vec![Action::Resumed { handled, features }]));
             }
             Some(ServerElement::Failed(failed)) => Some(failed),
+            // The server has bound a resource without answering `<resume/>`, which counts as a refusal.
             _ if is_bound => Some(Failed { condition: None, handled: None }),
             // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its
             // features arrive.
@@ -343,6 +348,7 @@ impl Initiating {
 fn answer_challenge(login: &mut Login, challenge: &Element) -> Result<Action, Failure> {
     let response = match &mut login.kind {
         LoginKind::Password(exchange) => exchange.handle_challenge(&decode_sasl_data(Some(challenge))?)?,
+        // In OAUTHBEARER, a challenge reports an error, which the client must acknowledge (RFC 7628 §3.2.3).
         LoginKind::Bearer => bearer::ERROR_RESPONSE.to_vec(),
         _ => return Err(ClientError::Malformed("a challenge out of order").into()),
     };

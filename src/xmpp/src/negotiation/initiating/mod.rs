@@ -381,6 +381,7 @@ impl Initiating {
                 let resume = Command::Resume { previous, handled }.to_element();
                 Ok((State::Resuming { features }, vec![send_action(resume)]))
             }
+            // The server does not offer stream management, which counts as a refusal.
             Some(_) => self.bind_after_refusal(Failed { condition: None, handled: None }, features, random),
             None => self.bind(features, random),
         }

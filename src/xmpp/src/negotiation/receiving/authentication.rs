@@ -1,5 +1,8 @@
 //! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in
 //! their elements, until the client is authenticated. SASL2's later steps are in `inline`.
+//!
+//! The *driver* is the caller that owns the socket. It verifies the credentials that this module reads, and answers
+//! with a `Verdict`.
 
 use super::failures::FailureCause;
 use super::inline::{InlineRequests, PendingSuccess};
@@ -225,12 +228,14 @@ impl Receiving {
             (LoginKind::Gssapi { has_started }, Some(token)) => {
                 let is_first = !*has_started;
                 *has_started = true;
+                // There is no output, because the driver fetches the message with `take_gssapi_message`.
                 let message = gssapi::Message { is_first, token: Secret::new(token) };
                 self.state = State::AwaitingGssapiStep(login, Some(message));
                 return Vec::new();
             }
             (LoginKind::BearerRefused(condition), _) => Err(*condition),
             (LoginKind::Bearer, Some(message)) => match bearer::Request::parse(message) {
+                // An empty token asks for the error challenge, which tells the client how to get one (RFC 7628 §4.3).
                 Ok(request) if request.token.expose().is_empty() => {
                     return self.refuse_bearer(login, SaslCondition::NotAuthorized);
                 }
@@ -258,6 +263,7 @@ impl Receiving {
     pub(super) fn on_gssapi_step(&mut self, login: Box<Login>, step: gssapi::Step) -> Vec<Output> {
         match step {
             gssapi::Step::Challenge(token) => self.send_challenge(login, &token),
+            // `Credential::Certificate` also stands for a Kerberos ticket, because this node has verified either one.
             gssapi::Step::Authenticated(account) => {
                 self.request_verification(login, Attempt::new(account, Credential::Certificate))
             }
@@ -345,6 +351,7 @@ impl Receiving {
                 let data = grant.signature.clone();
                 self.complete_authentication(*login, grant, data)
             }
+            // OAUTHBEARER reports a bad token in a challenge. A temporary failure is not the token's fault.
             (LoginKind::Bearer, Verdict::Denied(condition)) if condition != SaslCondition::TemporaryAuthFailure => {
                 self.refuse_bearer(login, condition)
             }
@@ -353,6 +360,7 @@ impl Receiving {
                 self.fail_authentication(is_sasl2, SaslCondition::NotAuthorized.into())
             }
             (_, Verdict::Denied(condition)) => self.fail_authentication(is_sasl2, condition.into()),
+            // Neither is expected here: only SCRAM asks for a salt, and the driver follows redirects itself.
             (_, Verdict::Salt { .. } | Verdict::Redirect(_)) => {
                 self.fail_authentication(is_sasl2, SaslCondition::TemporaryAuthFailure.into())
             }
@@ -363,6 +371,7 @@ impl Receiving {
     fn apply_exchange_step(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
         match step {
             Step::Challenge(challenge) => self.send_challenge(login, &challenge),
+            // A client without OAUTHBEARER can send its token as the password of PLAIN.
             Step::Ask(CredentialQuery::Password { account, password })
                 if self.policy().plain_tokens && bearer::is_jwt(&password) =>
             {

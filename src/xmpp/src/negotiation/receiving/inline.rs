@@ -1,5 +1,8 @@
 //! The steps of SASL2 between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9)
 //! or else Bind 2 (XEP-0386).
+//!
+//! An *upgrade task* has the client supply a SCRAM verifier for a hash function that its account lacks. The *driver* is
+//! the caller that owns the socket, and that stores verifiers, resumes streams and binds resources.
 
 use super::authentication::sasl_data;
 use super::{Action, FailureCause, Output, Receiving, Resumed, State, not_authorized, send};
@@ -199,6 +202,7 @@ impl Receiving {
                 inline.inline_results.push(stream_management::failed_element(condition, handled));
                 self.bind_inline(inline)
             }
+            // The client has acked more stanzas than were sent, which is a stream error in XEP-0198.
             Err(Refusal::TooMany(error)) => vec![Action::Fail(error.into()).into()],
         }
     }

@@ -443,9 +443,9 @@ impl Receiving {
         vec![send(out)]
     }
 
-    /// Offers channel binding only with the default type of the TLS version, unless the host requires it. A client may
-    /// assume that type when it sees a `-PLUS` mechanism (RFC 5802 §6.1), and gloox 1.0 does. For TLS 1.2 it is
-    /// `tls-unique`, which is not implemented.
+    /// Stops offering channel binding if the connection lacks `tls-exporter`, as on TLS 1.2, unless the host requires
+    /// it. A client that sees a `-PLUS` mechanism may assume the TLS version's default binding type (RFC 5802 §6.1),
+    /// and gloox 1.0 does. For TLS 1.2 that is `tls-unique`, which is not implemented.
     fn withhold_unusable_bindings(&mut self) {
         if !self.policy().require_channel_binding
             && let Some(bindings) = &mut self.channel_bindings
@@ -597,6 +597,7 @@ impl Receiving {
                 vec![send(out), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => self.fail_resumption(account, condition, handled),
+            // The client has acked more stanzas than were sent, which is a stream error in XEP-0198.
             Err(Refusal::TooMany(error)) => fail_stream(error),
         }
     }
