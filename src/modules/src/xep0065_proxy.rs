@@ -3,6 +3,9 @@
 //! Connection managers hold the sockets. The requester and the target may connect to different managers, so both
 //! managers report, through [`Service::call`], to an internal JID that is named after the bytestream's address. The
 //! router that serves that JID keeps the pairing in memory only, for one minute.
+//!
+//! The manager of the second connection then polls. After the requester has activated the stream, the poll's answer
+//! tells it where the first connection is.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -50,8 +53,9 @@ pub struct Config {
     pub port: u16,
 }
 
-/// A bytestream from its first connection until the first party's manager has learned of its activation.
+/// A bytestream from its first connection until a manager's poll has learned of its activation.
 struct Pairing {
+    /// The manager and the socket of the connection that arrived first.
     first_party: Connect,
     has_second_party: bool,
     is_active: bool,

@@ -146,6 +146,7 @@ impl NewAccountHandler {
         }
         let submitted = Register::parse(&request.payload()?)?;
         if submitted.remove {
+            // Only an authenticated user can remove an account.
             return Err(Condition::NotAuthorized.into());
         }
         // §3.1: a missing required field is `not-acceptable`.

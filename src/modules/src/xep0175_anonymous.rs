@@ -67,6 +67,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 /// of accounts, and goes on to the next page only if it has removed a guest. The first page starts at a random name of
 /// the form that guests have. That gives each guest the same chance, and needs no cursor that a restart could lose.
 async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::Result<()> {
+    // A new guest may still be about to bind its resource, so only accounts older than one interval are checked.
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     let mut cursor = BareJid::parse(&format!("{}@{host}", call.random_id()?)).ok();
     while let Some(after) = cursor.take() {
@@ -160,6 +161,7 @@ impl Filter for Guests {
 
 impl Rules for LocalOnlyRules {
     fn named_accounts(&self) -> Option<Vec<Jid>> {
+        // The rules depend only on a peer's domain, so they treat no local account specially.
         Some(Vec::new())
     }
 

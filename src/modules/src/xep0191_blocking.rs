@@ -1,7 +1,10 @@
 //! XEP-0191: Blocking Command (version 1.3).
 //!
-//! An account's block list acts as a [`Filter`] on all the account's stanzas. The engine applies filters
-//! before it archives or stores a message, to presence in both directions, and to room traffic.
+//! An account's block list acts as a [`Filter`] on all the account's stanzas. The engine applies filters before it
+//! archives or stores a message, to presence in both directions, and to room traffic.
+//!
+//! Privacy lists (XEP-0016, in `privacy`) share this data: if an account has them, its block list is the set of
+//! addresses that its default privacy list blocks.
 //!
 //! | stanza | from a blocked address | to a blocked address |
 //! |---|---|---|
@@ -167,6 +170,7 @@ impl Rules for BlockList {
 
 /// Decides whether a stanza passes, is refused with an error, or is dropped because no error may be returned.
 fn decide(direction: Direction, peer: &Jid, stanza: &Envelope, is_blocked: impl Fn(&Jid) -> bool) -> FilterDecision {
+    // A room may pass on a blocked user's stanza, such as an invitation. `peer` is then the room.
     let is_relayed_from_blocked =
         direction == Direction::Inbound && mediated_sender(stanza).is_some_and(|sender| is_blocked(&sender));
     if is_relayed_from_blocked {
@@ -241,6 +245,7 @@ async fn apply_change(context: &mut Context<'_>, newly_blocked: &BTreeSet<String
     if !newly_blocked.is_empty() {
         crate::xep0045_muc::mucsub::consent::withdraw_after_block(context, newly_blocked).await?;
     }
+    // The unread count on a phone's badge leaves out blocked conversations, so it may have changed.
     crate::xep0357_push::unread_total_changed(context).await;
     Ok(())
 }

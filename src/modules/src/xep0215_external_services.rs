@@ -188,6 +188,7 @@ impl ExternalServices {
         if !uri.needs_credentials() {
             return service;
         }
+        // SCRAM's server signature is a plain HMAC, and coturn expects HMAC-SHA-1 in Base64.
         let sign = |text: &str| {
             encode_base64(&scram::server_signature(Hash::Sha1, &Secret::from(self.0.secret.as_str()), text.as_bytes()))
         };

@@ -178,7 +178,8 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered =
         |key| context.account.cached::<RecentEligibleMessages>().is_some_and(|eligible| eligible.0.contains(&key));
-    // A room's error may echo a `groupchat` message.
+    // A room's error may echo a `groupchat` message, which is not eligible. The error hides the original type, so for a
+    // room only the remembered messages count.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
     error_correlation_key(context, error, direction).is_some_and(is_remembered)

@@ -81,6 +81,7 @@ impl IqHandler for VCard4 {
             (None, Some(link)) => link.converted_card(context).await?,
             (None, None) => None,
         };
+        // A missing vCard and a missing account both yield an empty vCard, so strangers cannot tell them apart (T14).
         Ok(card.or_else(|| Some(Element::new(NAMESPACE, "vcard"))))
     }
 

@@ -80,8 +80,8 @@ impl Delegation {
         Self { components, signing_key: OnceLock::new() }
     }
 
-    /// The component that a request is delegated to. The component's own requests in that namespace are answered by the
-    /// server.
+    /// The component that a request is delegated to. `None` for a request to a full JID, which its client answers, and
+    /// for the component's own request, which the server answers.
     fn delegate_for(&self, request: &Envelope) -> Option<&Jid> {
         let namespace = &request.payload.as_ref()?.namespace;
         let from = request.from.as_ref()?;

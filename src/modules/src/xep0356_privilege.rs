@@ -149,6 +149,8 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     let Some(from) = message.from.clone().filter(may_send_as) else {
         return Err(forbidden("This needs the message privilege, and a bare address of this host as the sender."));
     };
+    // The host sends its own message here. An account's message is passed to that account's shard, which sends it like
+    // one of the user's own.
     if from.is_domain() {
         let to = message.to.take().ok_or(Condition::BadRequest)?;
         context.send(DeliveryClass::Durable, message, &[to]);
@@ -296,6 +298,7 @@ impl Interceptor for PrivilegedEntities {
 impl Hook<Signal> for PrivilegedEntities {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         match (Envelope::read_standalone(&signal.body), context.account_exists().await) {
+            // Only the host may send this signal, because its shard has checked the component's privilege.
             (Ok(message), Ok(true)) if signal.from.as_str() == context.host.domain => {
                 context.send_as_owner(message).await
             }

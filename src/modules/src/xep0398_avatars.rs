@@ -104,6 +104,7 @@ async fn load_photo(
     reader: &Jid,
 ) -> Result<Option<Element>, Refusal> {
     let is_for_presence = nodes.options(DATA_NODE).is_some_and(|options| options.get("access_model") == "presence");
+    // A recipient of the user's directed presence, such as a room, counts as a presence subscriber.
     let has_presence =
         context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == reader.bare_str());
     let may_read = (is_for_presence && has_presence) || nodes.may_read(context, DATA_NODE, reader).await?;
@@ -132,6 +133,7 @@ impl VCardExtension for Avatars {
         let mut nodes = self.0.open_transaction(context).await?;
         let mut publications = avatar_publications(saved.public);
         match (current_hash(context, &mut nodes).await?, publications.first()) {
+            // The photo is already the avatar, so nothing is published.
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             // The photo was removed, so empty metadata disables the avatar.
             (Some(_), None) => publications.push(Publication {
@@ -214,6 +216,7 @@ impl Hook<OutboundPresence> for Avatars {
                 &Element::new(VCARD_UPDATE_NAMESPACE, "x")
                     .with_child(Element::new(VCARD_UPDATE_NAMESPACE, "photo").with_text(hash)),
             );
+            // The envelope's summary of its content must reflect the new child.
             stanza.payload.get_or_insert_with(|| Name::new(VCARD_UPDATE_NAMESPACE, "x"));
             stanza.flags.set(Flags::OTHER);
         }

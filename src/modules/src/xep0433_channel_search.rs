@@ -163,6 +163,8 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let in_name = is_selected("sinname");
     let in_description = is_selected("sindescription");
     let in_address = is_selected("sinaddr");
+    // A temporary room is listed only in the Raft generation in which it was created, because it may have lost its
+    // occupants since.
     let generation = context.raft_generation();
     let matches = |row: &CatalogRow| {
         let room = RoomSummary::of(row);

@@ -1,4 +1,5 @@
-//! A node's configuration (§16.4.4), as a table of form fields.
+//! A pubsub node's configuration (XEP-0060 §16.4.4). The table `OPTION_FIELDS` defines each option, and `Options` uses
+//! it to validate submitted forms and to build the forms that clients get.
 
 use std::collections::BTreeMap;
 
@@ -165,6 +166,7 @@ impl Options {
         let wanted = self.with_form_applied(form)?;
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
             let is_met = field_definition(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
+                // The numbers are compared after capping, so that `max` equals the configured limit.
                 ("max_items", _) => {
                     self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max)
                 }

@@ -1,4 +1,5 @@
-//! Answers and notifications for items that are not stored in a personal node, and that only its account may see.
+//! Shows an account items that its PEP nodes do not store, such as shared bookmarks. This file builds the answers and
+//! notifications for such items, which no other user may see.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::Audience;

@@ -19,6 +19,9 @@ use crate::erasure::{erase_from_values, refers_to};
 
 /// The pubsub part of an account's export, rename and erasure. Its fields identify the items that other users keep
 /// about the account.
+///
+/// A stored item begins with its publisher, so the code below finds an account's items by comparing the start of each
+/// stored value with `stored_item_prefix`.
 pub(crate) struct PubsubPersonalData {
     /// The node of read markers, whose item ids are addresses.
     pub(crate) markers_node: &'static str,

@@ -88,7 +88,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// Checks that items of this total size, together with the nodes, fit into the quota after a change to `node`.
+    /// Checks that the nodes and their items fit into the quota after a change to `node`. `bytes` is the total size of
+    /// the items in all nodes of this transaction.
     pub(super) fn check_item_quota(&self, node: &str, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
         // Keys have the larger reserve, so that there is still room for keys when avatars have filled the quota.

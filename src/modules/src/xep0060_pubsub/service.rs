@@ -1,5 +1,5 @@
-//! The pubsub service: a request that names a node is routed to that node's internal JID, and the service itself
-//! answers the rest.
+//! The pubsub service (XEP-0060). Each node is an entity of its own, whose internal JID is `HASH-OF-NAME@SERVICE`. A
+//! request that names a node is routed to that JID, and the service's own address answers the rest.
 
 use std::sync::Arc;
 
@@ -113,6 +113,7 @@ impl Service for Pubsub {
             None if is_service_itself(&context.account.jid) => {
                 self.handle_service_request(context, &from, request).await
             }
+            // Any other request is an ordinary pubsub request, and must name the node that this entity holds.
             None if target().as_ref() == Some(&context.account.jid) => {
                 self.handle_node_request(context, &from, request, &mut notifications).await
             }
@@ -207,6 +208,7 @@ impl Pubsub {
         // a failed check undoes the request.
         let has_created_node = was_new && !nodes.state.nodes.is_empty();
         if outcome.is_ok() && has_created_node {
+            // Logins skip the service while `node_check` says that it has no nodes, which is no longer true.
             self.node_check.reset();
             outcome = self.check_may_create_node(context, from).await.and(outcome);
         } else if outcome.is_ok() && !was_member && nodes.has_member(from) {

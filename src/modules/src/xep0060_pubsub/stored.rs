@@ -85,6 +85,7 @@ pub(crate) fn store_changes_for_nodes(
             }
         }
         let mut members = snapshot.members();
+        // The hosting account owns all its nodes implicitly, so it needs no member record.
         members.remove(owner);
         for (jid, member) in &members {
             records
@@ -92,6 +93,7 @@ pub(crate) fn store_changes_for_nodes(
                 .or_insert_with(|| Element::new("", "member"))
                 .push(member.to_element(&snapshot.name));
         }
+        // The service counts these empty values to enforce each creator's limit of nodes.
         if !profile.is_pep {
             changes.push(Change::DataPut { key: creator_key(&snapshot.creator), value: Default::default() });
         }

@@ -1,4 +1,6 @@
 //! Handles a subscriber's requests: subscribing, unsubscribing, options and lists (§5.6, §5.7, §6.1 to §6.4).
+//!
+//! A *member* of a node is a bare JID with an affiliation or with subscriptions, of which each resource can have one.
 
 use vesta_engine::Timestamp;
 use vesta_engine::hooks::Context;

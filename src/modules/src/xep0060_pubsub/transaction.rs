@@ -1,5 +1,8 @@
 //! A transaction on an account's PEP nodes, or on one node of the pubsub service: loads the nodes, dispatches a
 //! request, and commits its changes in one write.
+//!
+//! The store has one value that lists the nodes, one value for each *member* (a bare JID with an affiliation or a
+//! subscription), and one collection of items for each node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -428,6 +431,7 @@ async fn load_state(context: &mut Context<'_>, profile: &ServiceProfile) -> Resu
     let value = if profile.is_pep {
         context.read_value(NODES_KEY).await?
     } else {
+        // The state will be cached, so no write of an earlier shard leader may arrive after it is read.
         context.wait_for_fence().await?;
         context.store().data(&context.account.jid, NODES_KEY).await?
     };

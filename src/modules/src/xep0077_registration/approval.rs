@@ -1,7 +1,8 @@
 //! Registrations that wait for an administrator.
 //!
-//! Their verifiers are stored under the same user name at a domain that is never served. So a pending registration is
-//! no account: it cannot log in, receive messages or appear in a group. Only the shard of the future account writes it.
+//! A pending registration's password verifiers are stored like an account's, under the same user name at a domain that
+//! is never served. So it cannot log in, receive messages or appear in a group. Only the shard of the future account
+//! writes it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -193,6 +193,7 @@ fn encode_form(form: &Form) -> String {
     join_sorted(fields, FORM_END)
 }
 
+/// Ends a text with the ASCII unit separator, as XEP-0390 requires.
 fn encode_text(text: &str) -> String {
     format!("{text}\x1f")
 }

@@ -200,6 +200,7 @@ impl Capabilities {
         is_initial: bool,
         listener: Arc<dyn InterestListener>,
     ) {
+        // After initial presence, all of the session's interests count as new.
         let before = if is_initial { None } else { session_caps(context, session.key.number) };
         let is_unchanged =
             before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node));

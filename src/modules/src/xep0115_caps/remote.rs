@@ -113,6 +113,7 @@ impl Interceptor for RemoteCapsTracker {
     fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         let is_remote =
             |from: &Jid| from.is_full() && context.domain_kind(from.domain()).is_some_and(|kind| !kind.is_local());
+        // Only presence from another server to an account is tracked. A room's occupant (`MUC_USER`) is no contact.
         matches!(stanza.kind, StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable))
             && stanza.from.as_ref().is_some_and(|from| from.domain() != context.host.domain && is_remote(from))
             && !stanza.flags.has(Flags::MUC_USER)

@@ -2,10 +2,10 @@
 //!
 //! This module decides which messages are stored as offline messages. A message that cannot be delivered to any
 //! resource goes into the account's message store. The engine flushes offline messages to the first session that sends
-//! presence with a non-negative priority (§2), in arrival order and stamped with their arrival time. A message stops
-//! being an offline message only after it was flushed and a second copy exists elsewhere. A failure between the two
-//! steps loses no message, and a session that has received one is not sent it again. If a client reads the archive
-//! before it sends that presence, the messages that it found there are not flushed to it.
+//! presence with a non-negative priority (§2), in arrival order and stamped with their arrival time. The store marks a
+//! flushed message as delivered only once the session's connection manager has it. If the shard's leader fails before
+//! that, the next leader flushes the message again, and a session that already has it skips it. If a client reads the
+//! archive before it sends that presence, the messages that it found there are not flushed to it.
 //!
 //! - A message of type `normal` or `chat` is stored.
 //! - A message with nothing but chat states (XEP-0085) is dropped. It is not meant to be stored, and no sender would
@@ -110,13 +110,15 @@ impl OfflineMessages {
     /// Whether the account's quota allows another offline message from this sender.
     async fn has_capacity(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
         let offline_count = context.offline_message_count().await?;
-        // The counts are taken out of the cache, so they are forgotten if they are stale or no longer needed.
+        // The per-sender counts are taken out of the cache, and put back only at the end. So they are forgotten when
+        // the account is below its limit again, or when a delivery has made them stale.
         let cached = context.account.take_cached::<SenderCounts>().filter(|it| it.offline_count <= offline_count);
         if offline_count < self.messages_max {
             return Ok(true);
         }
-        // Above the limit, the account has a reserve for senders who have stored few messages. A remote domain can
-        // invent any number of senders, so remote senders may use only half of that reserve.
+        // Above the limit, a reserve of another `messages_max` messages keeps one sender's flood from blocking the
+        // others. A sender may use it while fewer than `per_sender_quota` of the offline messages are its own. A remote
+        // domain can invent any number of senders, so remote senders may use only half of the reserve.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
         let reserve = if is_local { self.messages_max } else { self.messages_max / 2 };
         let per_sender_quota = self.messages_max / 10;
@@ -182,6 +184,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
             Disposition::Store => match self.has_capacity(context, event.stanza.sender_bare_jid()).await {
                 Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),
                 Ok(true) => {
+                    // With this flag, the engine stores the message as an offline message.
                     event.waits = true;
                     Flow::Continue
                 }

@@ -62,7 +62,8 @@ async fn read(context: &mut Context<'_>, query: &StoredQuery) -> Result<Vec<(Sto
     Ok(page.iter().map(|it| (it.id, context.parse_offline_message(it))).collect())
 }
 
-/// Stops the automatic delivery of offline messages to the requesting session, and returns that session.
+/// Stops the automatic delivery of offline messages to the requesting session, and returns that session. Waits for the
+/// account's pending writes, so that the following reads find all offline messages.
 async fn begin<'a>(context: &Context<'a>, request: &IqRequest<'_>) -> Result<&'a Arc<Session>, StanzaError> {
     if request.scope == Scope::OtherAccount {
         return Err(Condition::Forbidden.into());
@@ -147,7 +148,7 @@ async fn handle(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<()
     Transfer { request: request.stanza.clone(), session: session.clone(), ids, retries: 0 }.run(context).await
 }
 
-/// The messages that the items name, if all exist.
+/// The ids of the messages that the request's `<item/>` elements name. Fails unless all of these messages exist.
 async fn named_ids(context: &Context<'_>, payload: &Element, removes: bool) -> Result<Vec<StoredId>, StanzaError> {
     let action = if removes { "remove" } else { "view" };
     let mut ids = Vec::new();

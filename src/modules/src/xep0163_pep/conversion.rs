@@ -90,6 +90,7 @@ impl Pep {
             .iter()
             .flat_map(|(import, value)| parse_stored_xml(value).map(|it| (import.convert)(&it)).unwrap_or_default())
             .collect();
+        // The import commits `nodes`, so the caller gets a new transaction.
         Box::pin(self.import_legacy_items(context, nodes, publications)).await?;
         Ok(Transaction::open(context, &self.profile).await?)
     }
@@ -102,6 +103,7 @@ impl Pep {
         publications: Vec<Publication>,
     ) -> Result<(), Refusal> {
         match put_items(context, &mut nodes, publications).await {
+            // This condition means that the store is temporarily unavailable, so the warning below does not apply.
             Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => return Err(refusal),
             Err(Refusal { error, .. }) => {
                 tracing::warn!(account = %context.account.jid, ?error, "cannot import bookmarks or an avatar into PEP; raise modules.pep.limits");

@@ -1,5 +1,5 @@
-//! Asks the members of shared groups for their last items. They are asked in batches, because the answers of a large
-//! group would overflow the session's outbox.
+//! Asks the members of an account's shared roster groups for the last items of their PEP nodes. They are asked in
+//! batches, because the answers of a large group would overflow the session's outbox.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use crate::xep0115_caps::interests_by_session;
 
 const BATCH_SIZE: usize = 200;
 const BATCH_INTERVAL: Duration = Duration::from_millis(250);
+/// Replaces `BATCH_INTERVAL` while the session has lost its connection and waits to be resumed.
 const DETACHED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Requests the last items of members whom the account has begun to see, for all its sessions.
@@ -36,6 +37,7 @@ pub(super) fn request_for_session(context: &mut Context<'_>, session: &Session, 
 #[derive(Clone)]
 struct Progress {
     session_number: u64,
+    /// The names of the wanted nodes, encoded as the body of an `interest` signal.
     nodes: Bytes,
     members: Arc<[Jid]>,
     asked_count: usize,

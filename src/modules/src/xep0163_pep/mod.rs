@@ -188,6 +188,7 @@ impl Pep {
             }
             let account = context.account.jid.clone();
             let content = notification.message.content.clone();
+            // The account's own sessions are on this shard, so they get the event directly, and not by a signal.
             if notification.pep_contacts.contains(&account) {
                 notification.pep_contacts.set(&account, false);
                 self.deliver_event(context, account, &notification.node, content.clone()).await;
@@ -352,6 +353,7 @@ impl Pep {
 /// Sends a notification to those contacts in its PEP audience who are on other servers.
 fn notify_remote_contacts(context: &Context<'_>, notification: &Notification) {
     let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
+    // An audience lists every address outside its default domain in `exceptions`, so all remote contacts are there.
     let contacts = notification.pep_contacts.exceptions.iter().filter(is_remote);
     let recipients: Vec<_> =
         contacts.flat_map(|contact| remote::notification_recipients(context, contact, &notification.node)).collect();
@@ -415,6 +417,7 @@ impl Hook<SessionAvailable> for Pep {
 #[async_trait]
 impl InterestListener for Pep {
     async fn on_contact_interests(&self, context: &mut Context<'_>, resource: &Jid, nodes: &Interests) {
+        // Last items are skipped while the database is unreachable, so that presence does not wait for it.
         if !nodes.is_empty() && !context.store().is_away() {
             let outcome = self.send_last_items(context, resource, nodes.iter().map(String::as_str).collect()).await;
             log_failure(context, outcome);
@@ -422,6 +425,7 @@ impl InterestListener for Pep {
     }
 
     async fn on_session_interests(&self, context: &mut Context<'_>, session: &Session, nodes: Vec<&String>) {
+        // As above, presence must not wait for an unreachable database.
         if nodes.is_empty() || context.store().is_away() {
             return;
         }
@@ -495,8 +499,9 @@ impl DiscoNodes for Pep {
         nodes.close(context);
         match answer {
             Ok(answer) => Ok(Some(answer)),
+            // The store is temporarily unavailable, which the requester must not take for a missing node.
             Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => Err(refusal.into()),
-            // On an error, service discovery answers as if the node did not exist.
+            // On any other error, service discovery answers as if the node did not exist.
             Err(_) => Ok(None),
         }
     }
@@ -517,6 +522,7 @@ impl Hook<GranteeRemoved> for Pep {
     /// Removes a deleted account's affiliations and subscriptions, but keeps its bans. One stored record holds all
     /// three, so the record is rewritten instead of deleted.
     async fn on(&self, context: &mut Context<'_>, event: &mut GranteeRemoved) -> Flow {
+        // Only accounts have PEP nodes. An entity of a service, such as a room, has none.
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;
         }

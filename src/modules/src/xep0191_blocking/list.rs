@@ -1,7 +1,8 @@
 //! A block list and its stored form.
 //!
-//! XEP-0191 has only blocked addresses. A list that release 0.1.2 has imported from a privacy list can also have
-//! exceptions, and the item [`BlockList::EVERYONE`]. The most specific address decides. A release that does not know
+//! An *item* blocks an address: a full JID, a bare JID or a domain. XEP-0191 has only items. A list that release 0.1.2
+//! has imported from a privacy list can also have the item [`BlockList::EVERYONE`], and *exceptions*, which let some or
+//! all kinds of traffic with an address pass. The most specific address decides. A release that does not know
 //! exceptions blocks each item entirely.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +13,8 @@ use vesta_engine::store::Change;
 pub(crate) const STORAGE_KEY: &str = "blocklist";
 /// The key of an empty value that exists if the list has exceptions, so that other accounts need no query for them.
 pub(super) const HAS_EXCEPTIONS_KEY: &str = "blocklist-exceptions";
-/// An exception's key continues with `RESOURCE/:BARE-JID`. That is a grant's key, so the engine follows renames and
-/// removals.
+/// An exception's key continues with `RESOURCE/:BARE-JID`. Because the key ends in a JID, the engine moves the value
+/// when that account is renamed, and deletes it when that account is removed.
 pub(super) const EXCEPTION_PREFIX: &str = "blocklist-exception:";
 
 /// A kind of stanza that a privacy list can tell apart (XEP-0016 §2.1).

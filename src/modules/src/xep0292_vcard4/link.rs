@@ -1,4 +1,5 @@
-//! Links the vCard4's node to the vcard-temp, by the rules of [`merge`].
+//! Keeps an account's two profiles consistent, by the rules of [`merge`]: the vCard4 in a PEP node, and the older
+//! vcard-temp (XEP-0054). A *gap* is a property that the vCard4 has and the vcard-temp lacks.
 //!
 //! - When the vcard-temp is read, its gaps are filled from the vCard4, if the reader may read the vCard4.
 //! - When the vcard-temp is saved, an existing vCard4 gets the changes.
@@ -105,6 +106,7 @@ impl VCardTempLink {
             if !is_changed || is_set_by_app {
                 continue;
             }
+            // Everybody may read the vcard-temp, so a value from a private vCard4 must not be copied into it.
             if after.is_open {
                 merge::copy(&mut card, property, &after.card);
             } else {

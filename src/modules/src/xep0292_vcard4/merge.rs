@@ -105,6 +105,8 @@ impl Edit<'_> {
         let mut updated = vcard4.clone();
         for property in PROPERTIES.iter().filter(|it| old.get(it) != new.get(it)) {
             let was_filled = filled.iter().any(|it| it.name == property.name);
+            // A submitted value that the public card lacks is a contact detail that an app has set. It is hidden from
+            // other users, so it is not copied to the vCard4.
             let is_set_by_app = !was_filled && new.get(property) != public.get(property);
             if !is_set_by_app && (may_delete || new.has(property)) {
                 self.replace_property(&mut updated, property, vcard4);

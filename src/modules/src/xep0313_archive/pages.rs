@@ -226,6 +226,7 @@ impl QueryHandler {
             let text = format!("unknown fields: {}", query.unknown_fields.join(", "));
             return Err(StanzaError::new(Condition::FeatureNotImplemented).with_text(text));
         }
+        // Only pubsub archives have nodes, and this server has no such archives.
         if query.node.is_some() {
             return Err(Condition::ItemNotFound.into());
         }
@@ -324,8 +325,8 @@ impl QueryHandler {
 }
 
 /// The id of the newest message that the client has once it has read this page, counting messages that it had before
-/// the query. Offline messages up to that id need not be delivered to it. `None` if the query skips messages, or if the
-/// id is not needed yet.
+/// the query. Offline messages up to that id need not be delivered to it. `None` if the query skips messages, or if
+/// more pages follow and the account has no offline messages.
 async fn newest_read_id(
     context: &mut Context<'_>,
     session: &Session,
@@ -352,6 +353,7 @@ async fn newest_read_id(
         _ => None,
     };
     let offline_count = context.offline_message_count().await?;
+    // No offline message needs skipping, so the position is recorded only with the last page.
     if offline_count == 0 && !fin.complete {
         return Ok(None);
     }

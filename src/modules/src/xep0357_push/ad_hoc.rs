@@ -133,6 +133,7 @@ impl Executor {
         let (status, form) = match &request.form {
             Some(form) if form.kind == FormKind::Cancel => (Status::Canceled, None),
             None => (Status::Executing, Some(command.input_form(&self.0))),
+            // With these fields, a client asks for a separate registration for one room.
             Some(form) if field(form, &["muc", "channel"]).is_some() => {
                 return Err(bad_request("A room needs no registration of its own. Join it or subscribe to it."));
             }

@@ -1,9 +1,12 @@
-//! Registers and removes the devices of the built-in app server. All of this runs in the context of the device's
-//! account.
+//! Registers and removes the devices of the built-in app server, which sends notifications to APNs, FCM and Web Push.
+//! All of this runs in the context of the device's account.
 //!
-//! A device is part of a push registration. So it ends with that registration's credential generation, and needs no
-//! export or erasure of its own. An empty value whose key is the token's hash lets the store's index find a token's
-//! earlier holder.
+//! A device is stored inside a push registration, so it ends with that registration, and needs no export or erasure of
+//! its own.
+//!
+//! A *token* is the provider's address for a device, and an account that has registered it is its *holder*. A new
+//! holder takes the token over from the earlier ones, unless `share_tokens` is on. To find them, each holder stores an
+//! empty value whose key has the token's hash.
 
 use std::sync::Arc;
 
@@ -23,7 +26,7 @@ use crate::entity::{parse_boolean, service_address};
 /// The signal that tells a token's earlier holder to remove the token. It is relayed by the address
 /// `TOKEN-HASH@push.DOMAIN`, because either account may have blocked the other. Its topic is the earlier holder.
 pub(super) const TAKEOVER_SIGNAL: &str = "push-takeover";
-/// A token has more than one holder only if `share_tokens` was on.
+/// The most earlier holders that one registration evicts. There are several only if `share_tokens` was on.
 const HOLDERS_PER_TAKEOVER_MAX: u32 = 32;
 /// The most other tabs that a browser's registration records.
 const OTHER_RESOURCES_MAX: usize = 8;

@@ -1,4 +1,7 @@
-//! The notifications that each registration has had recently, for its rate limit and for deduplication.
+//! Rate-limits and deduplicates each push registration's notifications.
+//!
+//! A registration gets at most `BURST_MAX` notifications of each kind in one `PERIOD`. Further ones are *deferred* to
+//! the end of the period, and only the newest one of each conversation is kept.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,8 +21,8 @@ const ROOM_MESSAGES_REMEMBERED: usize = 32;
 /// Identifies a message that the module may see again.
 #[derive(Clone, Copy)]
 pub(super) enum MessageKey {
-    /// The id in the account's message store. An unacked message returns when its session is detached, and when it
-    /// ends.
+    /// The id in the account's message store. The module sees an unacked message again when its session is detached,
+    /// and again when that session ends.
     Stored(u64),
     /// The hash of a room's message. An occupant who is also a subscriber gets two copies.
     Room(u64),
@@ -105,7 +108,7 @@ impl History {
         std::mem::take(&mut self.quotas).into_iter().flat_map(|quota| quota.deferred).collect()
     }
 
-    /// Makes the next deferred notification ask for a timer again.
+    /// Records that the timer could not be scheduled, so that the next deferred notification asks for one again.
     pub(super) fn timer_failed(&mut self) {
         self.has_timer = false;
     }

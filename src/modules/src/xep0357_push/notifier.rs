@@ -1,4 +1,7 @@
 //! Selects the registrations that are notified of a message, and sends their notifications within the rate limit.
+//!
+//! Only *sleeping* devices, which have no active session, are notified. A *native* registration belongs to the built-in
+//! app server, and any other to a *third-party* app server.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
@@ -54,6 +57,7 @@ fn takes(registration: &Registration, summary: &Summary, all: &[Registration]) -
     match (registration.platform(), summary.content.kind) {
         (Some(Platform::ApnsVoip), kind) => kind == Kind::Call,
         (Some(Platform::Apns), Kind::Call) => !all.iter().any(is_own_voip_token),
+        // A message that deserves no alert, such as a reaction, goes only to devices that can be woken silently.
         _ => summary.is_alert || registration.native.as_ref().is_none_or(|native| native.is_silent),
     }
 }
@@ -131,7 +135,9 @@ impl Notifier {
         for registration in selected {
             let history = histories.of(&registration.target);
             let is_native = registration.native.is_some();
-            // A third-party notification is a wake-up, which the client needs again when it loses its connection.
+            // A native notification shows the message, so it is never repeated. A third-party one only wakes the
+            // client, which needs that again when it loses its connection. Only a room's two copies of a message, for
+            // the occupant and for the subscriber, are deduplicated there.
             let may_repeat = !is_native && (is_unacked || !is_groupchat(stanza));
             if !may_repeat && let Some(key) = key {
                 let is_new = history.insert(key);
@@ -272,7 +278,8 @@ impl Hook<SessionActivity> for Notifier {
         let Some(all) = stored::cached(context) else { return Flow::Continue };
         match activity {
             Activity::Active | Activity::Resumed => record_return(context, session),
-            // Some clients register only once, and not in each session.
+            // Some clients register only once, and not in each session. So a session gets its right to hibernate here
+            // too.
             Activity::Detached | Activity::Inactive => stored::allow_hibernation(context, session, &all).await,
         }
         if *activity == Activity::Detached {

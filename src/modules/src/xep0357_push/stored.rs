@@ -1,7 +1,8 @@
-//! Loads, caches and saves an account's registrations, oldest first.
+//! Loads, caches and saves an account's push registrations, oldest first. A registration is *valid* until the account's
+//! credential generation rises, as after a password change.
 //!
-//! The list is one value. Each native device also has an empty value under its [`token_key`], by which the store's
-//! index of keys finds the accounts that hold a token.
+//! The list is one value. Each device of the built-in app server also has an empty value under its [`token_key`], by
+//! which the store's index of keys finds the accounts that hold a token.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

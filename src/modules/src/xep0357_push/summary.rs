@@ -30,10 +30,11 @@ pub(super) fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
     let has_content = flags.has(Flags::BODY) || flags.has(Flags::VISIBLE_CONTENT);
     match stanza.kind {
         // A room's history and the echo of the user's own messages cause no notification. This arm is for a room's
-        // subscriber, and the next one is for an occupant.
+        // subscriber (`FEED`), and the next one is for an occupant.
         StanzaType::Message(_) if flags.has(Flags::FEED) => {
             has_content && !flags.has(Flags::DELAY) && !feed::is_authored_by(stanza, &context.account.jid)
         }
+        // A session has sent directed presence to its own occupant JID, so a message from there is an echo.
         StanzaType::Message(MessageType::Groupchat) => {
             has_content
                 && !flags.has(Flags::JOIN_RESPONSE)
@@ -75,7 +76,8 @@ fn retraction_key(author: &str, id_hash: u64) -> u64 {
     digest128(&[author.as_bytes(), &id_hash.to_be_bytes()]) as u64
 }
 
-/// What links a message and its retraction.
+/// The hashes that link a message and its retraction (XEP-0424), so that a retracted message's waiting notification can
+/// be cancelled.
 struct RetractionKeys {
     /// The keys by which a later retraction can name this message.
     own: [u64; 4],

@@ -1,4 +1,7 @@
-//! The commands for an account's uploaded files. It also exports and erases them as personal data.
+//! The administrators' commands for an account's uploaded files, and the files' export and erasure as personal data.
+//!
+//! The upload service keeps the files' records in *entities*: the account's *home* entity, and one for each of its
+//! former names (see `owners`). Each entity has one folder in the file storage.
 
 use async_trait::async_trait;
 use schemars::JsonSchema;

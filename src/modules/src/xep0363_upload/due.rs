@@ -1,9 +1,12 @@
-//! Tells the connection managers' sweep which folders may have objects to delete.
+//! Schedules the *sweep*, in which connection managers delete the stored files that no longer have a record.
+//!
+//! An *entity* of the upload service holds the records of one folder, and its localpart is called the *owner*. An
+//! entity is *due* when its folder may have files to delete.
 //!
 //! Each entity has one *marker*, the key `upload-due:HOST:TIME:OWNER`, so the store's index of keys orders a host's
-//! entities by time. The time is no later than the first expiry of a record. Only a completed sweep of the folder
-//! postpones it, so a failed one is repeated. An entity of an earlier release gets its marker from the managers' scan
-//! of all folders.
+//! entities by time. `TIME` is when the entity becomes due, in Unix seconds, and is no later than the first expiry of a
+//! record. Only a completed sweep of the folder postpones it, so a failed sweep is repeated. An entity of an earlier
+//! release gets its marker from the managers' scan of all folders.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;

@@ -1,8 +1,9 @@
-//! Which account owns a file.
+//! Determines which account owns an uploaded file, also after a rename.
 //!
-//! A file's URL names the entity of the address that uploaded it, so its record stays there after a rename. The record
-//! then names its owner, and the entity has a key by which that owner finds it. A later account of the old name shares
-//! the entity, but not these files.
+//! The upload service keeps a file's record in an *entity* that is named after the hash of the uploader's address. The
+//! file's URL names that entity, so the record stays there when the account is renamed. The record then names its
+//! owner, and the entity gets a key by which that owner finds it. A later account of the old name shares the entity,
+//! but not these files.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::rename::{Rename, StoredValues};
@@ -65,6 +66,7 @@ pub(super) async fn purge(context: &mut Context<'_>, account: &BareJid) -> Resul
         }
         return context.replace_entity(vec![due::marker(context, due_at_once)]).await;
     }
+    // Another account has files in this entity, so only the removed account's records are deleted.
     let mut changes = due::no_later_than(context, due_at_once).await?;
     changes.extend(own.iter().map(|it| Change::DataRemove { key: [FILE_KEY_PREFIX, &it.id].concat() }));
     context.write(changes).await

@@ -1,4 +1,7 @@
 //! The service `upload.DOMAIN`: discovery, slot requests, and the dispatch of connection managers' requests.
+//!
+//! A *slot* is the permission to upload one file. The records of an account's slots and files are stored in an *entity*
+//! of this service, whose localpart is the hash of the account's JID.
 
 use std::sync::Arc;
 
@@ -38,6 +41,7 @@ fn counted_bytes(record: &FileRecord) -> u64 {
 /// The records that count towards an account's quota. The context is the account's entity.
 async fn counted_records(context: &Context<'_>, account: &BareJid) -> Result<Vec<FileRecord>, StoreError> {
     let mut counted = records::load_unexpired(context).await?;
+    // Records that name another owner belong to a renamed account that had this name earlier.
     counted.retain(|record| record.renamed_owner.as_ref().is_none_or(|owner| owner == account.as_str()));
     for entity in owners::former_entities(context.store(), account).await? {
         let (own, _) = owners::records_by_owner(context.store(), &entity, account).await?;
@@ -163,7 +167,9 @@ impl Service for Upload {
 }
 
 impl Upload {
-    /// Answers a connection manager's request about one file. A slot is claimed, and then stored or released.
+    /// Answers a connection manager's request about one file. An upload attempt first claims the slot, which excludes
+    /// other attempts. It then reports the file as stored, or releases the slot after a failure. `Get` serves a
+    /// download.
     async fn use_file(&self, context: &Context<'_>, request: FileRequest) -> IqAnswer {
         use FileRequest::{Claim, Get, Release, Stored};
         context.wait_for_fence().await?;

@@ -87,6 +87,7 @@ async fn list_reports(
         let requests::Report { time, reported, reason, by, text, messages } = it;
         Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
+    // The store lists reports only by reporter. Any other order, and a search, need the catalog of `sorted`.
     let needs_catalog = sort.is_some() || descending || search.is_some();
     if needs_catalog {
         let mut paging = Paging::default();

@@ -52,7 +52,8 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
-/// The triggers of the table `catalog_entries` also name this key.
+/// The key of the value that holds an account's reports. The SQL triggers that fill the table `catalog_entries` also
+/// name this key, so they must change with it.
 const REPORTS_KEY: &str = "reports";
 /// Maximum number of stored reports per reporter. The newest are kept.
 const REPORTS_PER_ACCOUNT_MAX: usize = 50;

@@ -1,7 +1,9 @@
-//! Sorts and searches a host's reports, through a catalog of the reporters.
+//! Sorts and searches a host's spam reports. Each reporter's reports are one stored value, so the database's *catalog*,
+//! a sorted index of such values, has one entry for each reporter and not for each report.
 //!
-//! Each field has two orders: by a reporter's highest value, and by the lowest. So, in either
-//! direction, the first N reports all belong to the first N reporters.
+//! The catalog has two orders for each field: by a reporter's highest value, and by the lowest. So, in either
+//! direction, the first N reports all belong to the first N reporters. A query reads those reporters' reports, and
+//! sorts them in memory.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -17,7 +19,7 @@ use crate::entity::decode_stored;
 
 pub(super) const REPORTERS: Catalog = Catalog { key: REPORTS_KEY, describe };
 
-/// Each searchable character of a report gets an index entry.
+/// How many characters of a report are searchable. Each of them costs an index entry.
 const SEARCHED_CHARS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Deserialize, JsonSchema)]

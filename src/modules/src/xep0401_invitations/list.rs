@@ -1,4 +1,5 @@
-//! Lists a host's open invitations for administrators.
+//! Lists a host's open invitations for administrators. A sorted page comes from the *catalog*, an index of the
+//! invitations that the database's triggers maintain in several orders.
 
 use std::collections::BTreeMap;
 

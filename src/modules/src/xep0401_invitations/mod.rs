@@ -168,6 +168,7 @@ impl Hook<AccessRevoked> for Invitations {
 
     async fn on(&self, context: &mut Context<'_>, _: &mut AccessRevoked) -> Flow {
         let Some(service) = token_store_address(&context.host.domain) else { return Flow::Continue };
+        // The service's handler for a removed account does exactly this: it deletes the account's invitations.
         let revoked = vesta_engine::service::Service::account_removed(self, context, service.domain()).await;
         revoked.map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
     }
@@ -342,6 +343,7 @@ fn invalid_token() -> StanzaError {
 impl RegistrationHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
+        // XEP-0445: the client first sends the token alone, which only checks it.
         if payload.is(ns::PREAUTH, "preauth") {
             call_service(context, Check { id: invitation_id(&payload) }).await?.ok_or_else(invalid_token)?;
             return Ok(None);

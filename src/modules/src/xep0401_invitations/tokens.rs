@@ -1,6 +1,9 @@
 //! Stores a host's open invitations as key-value data of the service `invitations.HOST`. Only the leader of that
 //! service's shard writes them, so a token can be used only once. Only a token's hash is stored; it is also the
 //! invitation's id.
+//!
+//! A user who invites is the invitation's *creator*, and an administrator who invites through the API is its *issuer*.
+//! A registration *claims* the invitation for one user name before it creates the account.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
@@ -174,6 +177,7 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
     }
     // The user name must equal the one that the invitation fixes, and the one that has claimed it, if there are any.
     let registers = |name| terms.allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
+    // After a claim, only the account that was registered with the invitation may accept it.
     let is_claimant = |by: &BareJid| claimed.is_none_or(|it| by.as_str() == format!("{it}@{}", context.host.domain));
     let change = match &request {
         Show { .. } if claimed.is_none() => return Ok(Some(invitation.encode())),

@@ -1,4 +1,5 @@
-//! Converts bookmarks between the native format (XEP-0402) and the legacy one (XEP-0048).
+//! Converts bookmarks between the native format (XEP-0402), which has one PEP item for each room, and the legacy format
+//! (XEP-0048), which has one `<storage/>` list of all bookmarks.
 
 use std::collections::BTreeMap;
 
@@ -76,6 +77,7 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     // The changed extensions are the children in other namespaces that differ from the earlier ones.
     changed.retain(|key @ (namespace, _), elements| *namespace != LEGACY_NODE && kept.get(key) != Some(&*elements));
     let translated = translate_conference(conference, NATIVE_NODE);
+    // An unchanged bookmark keeps its exact payload, so that it is not published again.
     if let Some(before) = before
         && changed.is_empty()
         && translate_conference(before, NATIVE_NODE) == translated

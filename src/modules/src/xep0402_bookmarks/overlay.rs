@@ -1,4 +1,5 @@
-//! Shows an account its shared bookmarks in both PEP nodes, and keeps them out of the nodes' stored items.
+//! Shows an account its *shared* bookmarks, which administrators define, beside its *own* ones. They appear in the
+//! native node (XEP-0402) and in the legacy node (XEP-0048), but are kept out of the nodes' stored items.
 //!
 //! A client may remove a shared bookmark. The request succeeds and its notifications lack the bookmark, so that no
 //! client joins the room again in response. Nothing is stored, and the next read has the bookmark again.
@@ -56,6 +57,7 @@ impl NodeOverlay for SharedOverlay {
         }
         let mut view = MergedView::open(pep, context, Some(&self.0)).await?;
         view.nodes.send_last_item_on_presence(context, node, to).await?;
+        // If the node has no stored item to send, a list is sent in its place, to carry the shared bookmarks.
         if !view.nodes.has_notifications() {
             let (id, own) = view.own_list(context).await?;
             view.nodes.send_as_last_item(node, item_change(&id, Some(own)), to);
@@ -158,6 +160,7 @@ impl<'p> MergedView<'p> {
         let action = action_element(pubsub).unwrap_or(pubsub);
         let node = action.attribute("node").unwrap_or_default();
         let next = match (action.namespace(), action.name(), request.is_set()) {
+            // This comes before the check for shared bookmarks, because a client may save one that was withdrawn.
             (ns::PUBSUB, "publish", true) => self.publish(context, node, action).await?,
             _ if self.shared.is_empty() => Next::Forward,
             (ns::PUBSUB, "items", false) => {

@@ -1,5 +1,8 @@
 //! An account's [shared bookmarks](crate::groups::bookmarks) as clients see them, and how to recognize them in a
 //! client's write.
+//!
+//! Administrators define these bookmarks, and they are not stored with the account. A client saves its whole list, so
+//! the unchanged shared ones must be removed from it again. A bookmark's *target* is its room address or URL.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +17,9 @@ use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 use crate::xep0054_vcard;
 use crate::xep0060_pubsub::Notification;
 
-/// Smack and Spark do not save a bookmark that has this child. For clients that save it, the child has a digest of the
-/// bookmark, which identifies an unchanged one even after an administrator has edited or withdrawn it.
+/// The *marker* is a child element of each shared bookmark. Smack and Spark do not save a bookmark that has it. For
+/// clients that do, the marker has a digest of the bookmark, which identifies an unchanged one even after an
+/// administrator has edited or withdrawn it.
 const MARKER_NAME: &str = "shared_bookmark";
 const MARKER_NAMESPACE: &str = "http://jivesoftware.com/jeps/bookmarks";
 /// The length of the digest in a marker, in hexadecimal digits.

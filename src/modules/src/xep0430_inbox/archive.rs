@@ -1,4 +1,5 @@
-//! The inbox's bounded reads of a conversation's archived messages.
+//! Reads a conversation's archived messages when its `Timeline`, which knows only the newest ones, is not enough: to
+//! find the last message to show, and to find the message that a read marker names. Each read has a fixed limit.
 
 use vesta_engine::StoreError;
 use vesta_engine::archive_ids::ArchiveIds;
@@ -10,7 +11,7 @@ use super::chats::is_own;
 use super::message::{Kind, Summary, hash};
 use super::timeline::{Position, Timeline};
 
-/// How many messages a marker's search reads from each end of the unread ones.
+/// How many messages the search for a read marker's message reads from each end of the unread ones.
 pub(super) const SEARCH_MESSAGES_MAX: u32 = 1_000;
 const SEARCH_PAGE_SIZE: u32 = 50;
 /// How many of the newest messages are searched for a replacement of a deleted last message.

@@ -1,5 +1,7 @@
-//! The total unread count for push notifications. The groups' counts are read once, and then follow the messages that
-//! reach the account.
+//! Computes an account's total of unread messages, which push notifications show as the app's badge.
+//!
+//! The total covers one-to-one conversations and *groups*, the rooms to which the account subscribes. Each group's
+//! unread count is read from the store once, cached, and then updated from the messages that reach the account.
 
 use std::collections::BTreeMap;
 

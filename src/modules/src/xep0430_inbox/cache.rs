@@ -1,8 +1,8 @@
-//! The cache of an account's one-to-one conversations. It holds those that were needed so far, and the totals of the
-//! others.
+//! The cache of an account's one-to-one conversations. It holds the conversations that were needed so far. For the
+//! unloaded ones it holds only totals, which come from the store's index of the inbox.
 //!
-//! A conversation is loaded before it changes. So the store is current for all the others, and loading one waits for no
-//! write.
+//! A conversation is loaded before it changes. So no unloaded conversation has a pending write, and loading one need
+//! not wait for writes.
 //!
 //! An entry's key ends in the peer's JID, so the engine moves it when the peer is renamed, and deletes it when the peer
 //! is removed. A guest is removed on leaving, and its address is never reused, so that entry has a key which the engine
@@ -27,10 +27,11 @@ const GUEST_MARK: &str = "@";
 /// The approximate memory use of a cached conversation, and of an address without one.
 const CHAT_BYTES: usize = 448;
 const ABSENT_BYTES: usize = 96;
-/// With more addresses that have no conversation, the cache is dropped.
+/// The most addresses in `Chats::absent`. Beyond that, the cache is dropped.
 const ABSENT_MAX: usize = 1_024;
-/// With more such addresses, which include the evicted ones, an eviction loads all conversations. So a flood stops
-/// waiting for writes.
+/// Each eviction adds an address to `Chats::absent`, and waits for the pending writes before it asks the store's index.
+/// With more absent addresses than this, an eviction loads all conversations instead, so that a flood of new
+/// conversations stops waiting for writes.
 const SINGLE_EVICTIONS_MAX: usize = 32;
 /// Reading this many conversations at once costs about as much as looking one up.
 const CHATS_PER_LOOKUP: u64 = 8;
@@ -76,6 +77,7 @@ impl Chat {
 pub(super) struct Chats {
     /// By peer. They include the messages whose writes are pending.
     pub(super) loaded: BTreeMap<Jid, Chat>,
+    /// The totals of the stored conversations that are not in `loaded`.
     pub(super) unloaded: Totals,
     /// All conversations whose last message has a lower id are loaded.
     loaded_before: u64,
@@ -95,6 +97,7 @@ impl Chats {
         let mut chats = Self::default();
         match context.store().inbox_totals(&context.account.jid).await? {
             Some(totals) => chats.unloaded = totals,
+            // Without totals from the store's index, all conversations are loaded.
             None => chats.load_prefix(context, KEY_PREFIX).await?,
         }
         Ok(chats)
@@ -152,6 +155,7 @@ impl Chats {
     /// Loads the conversation of an address, and returns its peer: a room's occupant if it has one, and otherwise the
     /// bare JID.
     pub(super) async fn load_for(&mut self, context: &Context<'_>, address: &Jid) -> Result<Jid, StoreError> {
+        // Only an address outside the virtual hosts can be a room's occupant, whose peer is the full JID.
         if !context.routes.is_host(address.domain()) {
             self.load(context, address).await?;
         }

@@ -1,4 +1,7 @@
 //! Records messages in an account's one-to-one conversations, and enforces their limits.
+//!
+//! A conversation is *accepted* if its peer is a contact, or if the user has written to the peer. Any other peer is a
+//! *stranger*. The two kinds have separate limits, beyond which the oldest conversations are evicted.
 
 use std::collections::BTreeMap;
 
@@ -154,7 +157,8 @@ async fn update_chat(
     Ok(changes)
 }
 
-/// The change that stores a message's conversation as it is, if that already has the message.
+/// Returns the change that stores a message's conversation again, if the cache has already counted that message. This
+/// serves a message that was stored without its inbox changes, and must not count twice.
 pub(super) async fn rewrite(
     context: &mut Context<'_>,
     message: &ArchivedMessage<'_>,
@@ -203,6 +207,7 @@ async fn load_peer(
     let Some(address) = address else { return Ok(None) };
     match context.domain_kind(address.domain()) {
         Some(DomainKind::Service) if !address.is_full() => return Ok(None),
+        // This arm and the next are private messages in a local and in a remote room.
         Some(DomainKind::Service) => {}
         Some(DomainKind::Remote | DomainKind::Component) if stanza.flags.has(Flags::MUC_USER) => {}
         _ => return chats.load_for(context, address).await.map(Some),

@@ -1,7 +1,10 @@
-//! Reads an account's groups: its subscriptions, and the rooms that it has joined.
+//! Reads the inbox's *groups* for an account: the rooms to which it subscribes, and those that it has joined.
 //!
-//! The rooms' values come from the store in batched reads, so a subscribed room is neither loaded nor interrupted. Read
-//! markers are stored in the account. The later of the two positions applies.
+//! The rooms' values come from the store in batched reads, so a subscribed room is neither loaded nor interrupted.
+//!
+//! The account has two read positions in a room, and the later one applies. The room stores the *reader* position when
+//! the user subscribes, first joins or writes. The account stores the *marker* position when a client sends a read
+//! marker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,10 +72,11 @@ impl Group {
         Ok(())
     }
 
-    /// Completes a room of [`load_positions`]. `None` if only the room's part of the store is unavailable.
+    /// Adds the timeline to a room from [`load_positions`]. `None` if only the room's part of the store is unavailable.
     async fn complete(mut self, context: &Context<'_>) -> Result<Option<Self>, StoreError> {
         let store = context.store();
         let loading = async {
+            // A distributed store may have given `load_positions` an outdated position, so it is read again.
             if store.is_distributed() {
                 let reader = store.data_without_waiting(&self.room, &reader_key(context.account.jid.as_str())).await?;
                 self.read = self.read.max(decode(reader.as_ref(), Position::from_numbers));
@@ -206,6 +210,7 @@ async fn accessible(context: &Context<'_>, mut joined: Vec<Group>) -> Result<Vec
     context.count_event(NAME, "failed", answers.iter().filter(|answer| answer.is_err()).count());
     let mut confirmed = Vec::new();
     for (group, answer) in joined.into_iter().zip(answers) {
+        // Only an answer with `InInbox` confirms the access. An empty answer or a failure leaves the room out.
         if matches!(answer, Ok(Some(Some(InInbox {})))) {
             confirmed.push(group);
         }

@@ -1,4 +1,7 @@
 //! Builds a page of the inbox, for clients and for the admin command.
+//!
+//! The list merges the account's one-to-one conversations with its groups (rooms), newest first. A conversation is
+//! *loaded* if it is in the account's cache. The *cutoff* is the archive id before which messages have expired.
 
 use std::fmt;
 use std::ops::Range;
@@ -163,7 +166,8 @@ async fn load_page(
     request: &PageRequest,
     cutoff: StoredId,
 ) -> Result<(), StoreError> {
-    // The range includes a cursor's own conversation, which is therefore skipped.
+    // `skipped` counts the conversations that are read but precede the page: those before the index, or the cursor's
+    // own conversation, which the range includes.
     let (last_ids, end, skipped) = match request.place {
         Place::Index(index) => (cutoff.0..=u64::MAX, End::Newest, index),
         Place::After(cursor) => (cutoff.0..=cursor.activity.0, End::Newest, 1),

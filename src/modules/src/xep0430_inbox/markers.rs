@@ -90,6 +90,7 @@ async fn advance(
     let read = timeline.clamp(read);
     let position = match id {
         Some(id) if read.count < timeline.count => conversation.find_position(context, timeline, read, id).await?,
+        // Without an id, everything is read. Without unread messages, no search is needed.
         _ => Some(timeline.end()),
     };
     let position = position.filter(|it| it.count > read.count);
@@ -97,7 +98,7 @@ async fn advance(
     Ok(position)
 }
 
-/// Applies the markers that the account sends. It has the personal nodes if XEP-0490 is enabled.
+/// Applies the markers that the account sends. The first field is the PEP module, if XEP-0490 is enabled.
 pub(super) struct Markers(pub(super) Option<Arc<Pep>>, pub(super) TotalObserver);
 
 impl Markers {

@@ -132,6 +132,7 @@ impl Indexer for Inbox {
             return Ok(Vec::new());
         };
         let is_user_account = context.routes.is_host(context.account.jid.domain());
+        // An archive belongs either to a user or to a room.
         let changes = if is_user_account {
             chats::record(context, self, message, &summary).await?
         } else if message.stanza.kind == StanzaType::Message(MessageType::Groupchat) {

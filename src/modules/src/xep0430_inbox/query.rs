@@ -69,6 +69,7 @@ fn entry_message(context: &Context<'_>, ids: ArchiveIds, query_id: Option<&str>,
         .with_children(entry.title.as_ref().map(|it| Element::new("urn:vesta:inbox:0", "title").with_text(it)))
         .write(&mut content, ns::CLIENT);
     if let Some((id, stanza)) = entry.last_message {
+        // A message id can be dated ahead of the clock, but the stamp must not lie in the future.
         let arrived_at = id.arrival_time().min(context.now());
         let delay = Some(Delay { from: None, stamp: DateTime::from_unix_ms(arrived_at.0), reason: None });
         let forwarded = Forwarded { delay, stanza };

@@ -1,5 +1,5 @@
-//! The inbox's values in a room: one timeline, and for each reader the position of their subscription, first join or
-//! last message.
+//! The inbox's values that a room stores: one timeline, which counts the room's messages, and each reader's position in
+//! it. A position is set when the user subscribes, first joins, or writes a message.
 //!
 //! A message writes the timeline and its sender's position, however many readers the room has.
 
@@ -16,7 +16,7 @@ use crate::xep0045_muc::inbox::{READER_KEY_PREFIX, ReadPositions, reader_key};
 
 /// The approximate memory use of a cached timeline.
 const TIMELINE_BYTES: usize = 448;
-/// The most positions that a room keeps for users who are neither occupants, members nor subscribers.
+/// The most positions that a room keeps for *visitors*: users who are neither occupants, members nor subscribers.
 pub(super) const VISITORS_MAX: usize = 10_000;
 /// How many first joins share one check of that limit, which reads all positions.
 const JOINS_PER_CHECK: u32 = 256;

@@ -1,7 +1,8 @@
 //! The stored state of a conversation: a message counter, and the archive ids of the newest messages.
 //!
-//! A reader's unread count is the counter minus its value at the reader's [`Position`]. A room therefore needs one
-//! timeline for all its readers. Values are stored as hexadecimal numbers with spaces between them.
+//! The counter counts *instant* messages, which have content of their own, unlike corrections, retractions and
+//! reactions. A reader's unread count is the counter minus its value at the reader's [`Position`]. A room therefore
+//! needs one timeline for all its readers. Values are stored as hexadecimal numbers with spaces between them.
 
 use bytes::Bytes;
 use vesta_engine::message_store::StoredId;

@@ -1,4 +1,5 @@
-//! Applies a session's active list, or else the default list (XEP-0016 §2.2).
+//! Filters an account's stanzas by its privacy lists (XEP-0016 §2.2). A session uses the list that it has chosen as its
+//! *active* list, or else the account's *default* list. In a list, the first matching rule decides.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -22,12 +23,14 @@ pub(super) fn active_list(session: &Session) -> Option<&str> {
 #[derive(Debug, Default)]
 struct IndexedList {
     by_address: BTreeMap<Jid, Vec<Rule>>,
+    /// The rules that name no address: those for a group, a subscription state or everyone.
     others: Vec<Rule>,
 }
 
 impl IndexedList {
     fn new<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Self {
         let mut list = Self::default();
+        // The rules are numbered anew, because they may come from two lists whose orders overlap.
         for (order, rule) in (0..).zip(rules) {
             let rules = match rule.address() {
                 Some(address) => list.by_address.entry(address.clone()).or_default(),
@@ -133,6 +136,8 @@ impl Rules for PrivacyRules {
     }
 
     fn uses_roster(&self) -> bool {
+        // Rules for a group or a subscription state read the roster. So does the exemption in `denies`, which any
+        // denying rule without an address can reach.
         self.lists().flat_map(|it| &it.others).any(|it| !it.allows || it.target != Target::Everyone)
     }
 

@@ -1,7 +1,9 @@
 //! An account's privacy lists and their stored form.
 //!
-//! Each stored value is a `<query/>` with a part of the rules. Those about one account have a key that ends in its
-//! address, so the engine moves them in a rename, and deletes the allowing ones with that account.
+//! The rules are split over several stored values, each a `<query/>`. The rules about one account have a key that ends
+//! in its address, so the engine moves them when that account is renamed, and deletes the allowing ones when it is
+//! removed. All other rules share one value. If the block list alone expresses the same rules, only the block list is
+//! stored.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,6 +63,7 @@ fn specificity(address: &str) -> (bool, bool, bool) {
 
 /// Appends the rules that treat `jid` as the block list does. Their orders are assigned later.
 fn push_rules_for_address(rules: &mut Vec<Rule>, list: &BlockList, jid: Jid) {
+    // No rule can name `Traffic::Other`, so the general rule must have the action for that kind.
     let allows = list.allows(jid.as_str(), Traffic::Other);
     let traffic = Vec::from_iter(Traffic::ALL.into_iter().filter(|kind| list.allows(jid.as_str(), *kind) != allows));
     let target = if jid.as_str() == BlockList::EVERYONE { Target::Everyone } else { Target::Address(jid) };

@@ -32,6 +32,7 @@ pub(crate) fn register(hooks: &mut Hooks, rules_max: usize) {
     }
     hooks.session_ended(Order::Filters, handler);
     hooks.admin(REQUEST_NAMESPACE, Arc::new(RenamedGroups));
+    // Denying rules count as bans, which the engine keeps when the account that they name is removed.
     hooks.add_ban_predicate(DENY_PREFIX, |_| true);
 }
 
@@ -205,6 +206,7 @@ pub(crate) async fn save(
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
     let changes = lists.changes_from(PrivacyLists::read_values(context).await?, &*BlockList::load(context).await?);
+    // The caches are dropped first, because a write that reports failure may still have been committed.
     context.account.forget_cached::<Arc<BlockList>>();
     context.account.forget_cached::<Arc<PrivacyLists>>();
     Ok(context.write(changes).await?)
@@ -237,8 +239,8 @@ impl Hook<SessionEnded> for Requests {
     }
 }
 
-/// Repeats each rule for a shared group with the group's new name. The old rule stays, because the user may have a
-/// group of that name too.
+/// Handles an administrator's rename of a shared group: each rule for the old name gets a copy for the new name. The
+/// old rule stays, because the user may have a personal group of that name too.
 struct RenamedGroups;
 
 #[async_trait]
