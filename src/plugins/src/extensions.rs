@@ -1,4 +1,7 @@
 //! Implements the engine's extension traits with the enabled rules, plug-ins and webhooks of one configuration.
+//!
+//! A stanza passes the built-in rules first, and then each plug-in's filter. A stanza that a room relays to one user,
+//! such as a private message, passes the rules a second time, with that user's real JID as the recipient.
 
 use std::sync::Arc;
 
@@ -103,8 +106,9 @@ impl Extensions {
     }
 
     /// Applies the rules in order. `relayed_to` is the account to which a service, such as a room, is now relaying the
-    /// stanza; rules that already selected the stanza then do not apply again. `real_recipients` are the accounts that
-    /// a service will relay it to later, which an `allow` rule may exempt.
+    /// stanza; a rule that selects the stanza by its own addresses has already run in the first pass, and does not act
+    /// again. `real_recipients` are the accounts that a service will relay it to later, which an `allow` rule may
+    /// exempt. `limit` is the size in bytes past which a rule may not grow the stanza.
     fn apply_rules(
         &self,
         mut stanza: Arc<Envelope>,
@@ -113,6 +117,7 @@ impl Extensions {
         limit: usize,
     ) -> Decision {
         for rule in &self.rules {
+            // A direct match is one by the stanza's own `from` and `to`.
             let is_direct = rule.selector.matches(&stanza, &self.hub);
             if !is_direct && self.allows_all_recipients(rule, &stanza, real_recipients) {
                 break;

@@ -116,6 +116,7 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         None | Some(Action::Drop(false)) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Drop(true)) => return Ok(Decision::Stop(None)),
         Some(Action::Reject(error)) => return Ok(reject(stanza, &stanza_error(error)?)),
+        // A plug-in can replace a body, but cannot add one.
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => with_body(stanza, body)?,
         Some(Action::Texts(proto::Texts { texts })) => with_texts(stanza, texts)?,
@@ -309,6 +310,7 @@ impl Client {
         let (sender, receiver) = mpsc::channel(1);
         let queue = self.hub.queue_for_plugin(&self.config.name);
         let mut sent = 0;
+        // Whether an event still sits in the channel. Such an event is lost if the stream ends.
         let mut is_last_event_unread = false;
         let send = async {
             while let Ok(slot) = sender.reserve().await {

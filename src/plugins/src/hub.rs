@@ -1,4 +1,6 @@
-//! The state that all engines of a process share, and the queues to the tasks that do the I/O.
+//! The hub between a process's engines and its plug-ins and webhooks. Engines put events and stanzas into its bounded
+//! queues, and the tasks that do the I/O take them out. It also holds the plug-ins' statuses, and the members of the
+//! groups that rules name.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -48,7 +50,7 @@ impl PerAccountEventLimit {
         self.admits_party(event.party(), length, capacity)
     }
 
-    /// Like [`PerAccountEventLimit::admits`], for any event that `party` has caused.
+    /// Like [`PerAccountEventLimit::admits`], for any event that `party`, an account's bare JID, has caused.
     pub fn admits_party(&mut self, party: &str, length: usize, capacity: usize) -> bool {
         let Self(counts) = self;
         let has_ample_room = length < capacity / 2;
@@ -272,7 +274,8 @@ impl PluginHub {
         self.statuses.lock().clone()
     }
 
-    /// Records the outcome of a call, or of a stream. A change between working and failing is logged.
+    /// Records the outcome of a call, or of the plug-in's event stream if `is_call` is false. Only calls are counted. A
+    /// change between working and failing is logged.
     pub(crate) fn record_outcome(&self, plugin: &str, is_call: bool, error: Option<&String>) {
         let mut statuses = self.statuses.lock();
         let status = statuses.entry(plugin.to_owned()).or_default();
