@@ -1,7 +1,8 @@
-//! Payload templates. A template is parsed as JSON before any value is inserted, so users' text cannot leave its
-//! string.
+//! Renders the JSON payloads of push notifications from an app's templates, whose strings have placeholders such as
+//! `{body}`. A template is parsed as JSON before any value is inserted, so users' text cannot leave its string.
 //!
-//! With a text engine, escaping would depend on the template's author, and a payload could not be checked at start-up.
+//! If placeholders were replaced in the template's raw text, escaping would depend on the template's author, and a
+//! payload could not be checked at start-up.
 
 use std::borrow::Cow;
 
@@ -197,7 +198,7 @@ impl Node {
         match self {
             Self::Constant(value) => Some(value.clone()),
             Self::Text(text) => text.render_json(values),
-            // Items keep their positions, which `loc-args` depends on.
+            // An item without a value becomes an empty string, because APNs reads `loc-args` by position.
             Self::Array(items) => Some(items.iter().map(|it| it.render(values).unwrap_or_else(|| "".into())).collect()),
             Self::Object(fields) => {
                 Some(fields.iter().filter_map(|(name, node)| Some((name.clone(), node.render(values)?))).collect())

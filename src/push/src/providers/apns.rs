@@ -1,4 +1,7 @@
-//! The Apple Push Notification service, over HTTP/2 with token authentication.
+//! Sends notifications to the Apple Push Notification service (APNs), over HTTP/2.
+//!
+//! A request has two tokens: the *device token* addresses the device, and the *provider token*, a JWT that this server
+//! signs, authenticates the request.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,8 +25,8 @@ use crate::template::{Format, Templates};
 const TOKEN_LIFETIME: Duration = Duration::from_secs(40 * 60);
 /// Apple refuses more frequent renewals.
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(20 * 60);
-/// Apple reports when a token became invalid, and a registration after that time is kept. The time is taken to be at
-/// most this long ago, so that only a recent registration survives.
+/// Apple reports when a device token became invalid, and a device that has registered again since then is kept. An
+/// older reported time is raised to this long ago, so that only a recent registration keeps the token.
 const REREGISTRATION_GRACE: Duration = Duration::from_secs(3600);
 /// A VoIP payload may have 5120 bytes, but the same template also serves calls to ordinary tokens.
 const FORMAT: Format = Format { bytes_max: 4096, default: default_template, check: check_template, convert: |_| {} };
@@ -53,6 +56,7 @@ fn default_template(kind: Kind) -> Value {
 }
 
 fn check_template(kind: Kind, template: &Value) -> Result<(), String> {
+    // A call's payload may go to a VoIP token, which needs no `aps`.
     if kind == Kind::Call || is_visible(template) || template["aps"]["content-available"] == 1 {
         return Ok(());
     }
@@ -252,6 +256,7 @@ impl Sender for ApnsSender {
 fn classify(response: &Response, has_succeeded: bool, now: Duration) -> Failure {
     let reason = response.body["reason"].as_str().unwrap_or_default();
     let action = match (response.status, reason) {
+        // The device token is no longer valid. `timestamp` says since when, in Unix milliseconds.
         (410, _) => {
             let since = response.body["timestamp"].as_u64().map(Duration::from_millis);
             Action::RemoveToken(since.map(|since| since.clamp(now.saturating_sub(REREGISTRATION_GRACE), now)))

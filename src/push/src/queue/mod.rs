@@ -1,4 +1,5 @@
-//! The notifications of one app that wait for one provider.
+//! The queue of one app's notifications that wait for one push provider, such as APNs. It decides which notification is
+//! sent next, and when a failed one is retried.
 //!
 //! Each device has one request in flight at most, so its notifications and badge counts arrive in order. Devices take
 //! turns within their origin (the server that they are reached through), and origins take turns too. A full queue drops
@@ -51,14 +52,18 @@ enum Priority {
     Retry,
 }
 
-/// The list that holds a device, with its key there.
+/// Where a device is in the schedule, with its key in the map that holds it. The `u64` is the device's turn, which
+/// orders devices of equal priority or time.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Position {
+    /// In no list: the device is new, or is about to be scheduled again.
     #[default]
     Unlisted,
+    /// In its origin's `ready`, waiting for its turn.
     Ready((Priority, u64)),
+    /// In `delayed_devices`, until its back-off or the provider's `Retry-After` ends.
     Delayed((Instant, u64)),
-    /// The account has too many requests in flight.
+    /// In its account's `parked`, because the account has too many requests in flight.
     Parked,
     InFlight,
 }
@@ -68,6 +73,7 @@ struct Device {
     calls: BTreeSet<EntryId>,
     others: BTreeSet<EntryId>,
     position: Position,
+    /// The number of consecutive failed requests.
     failures: u32,
     backoff_until: Option<Instant>,
     /// The end of the provider's `Retry-After`. Unlike the back-off, it also binds calls and the flush at shutdown.
@@ -93,12 +99,14 @@ struct Account {
 
 #[derive(Default)]
 struct Origin {
+    /// The number of this origin's devices that have a notification.
     devices: usize,
     ready: BTreeMap<(Priority, u64), Arc<DeviceKey>>,
     health: OriginHealth,
 }
 
-/// A device is in `devices` while it has a notification, and its account and origin are in their maps as long.
+/// The queue. A device is in `devices` only while it has a notification, and its account and its origin stay in their
+/// maps for as long as they have such a device.
 #[derive(Default)]
 pub(crate) struct Queue {
     count_max: usize,
@@ -107,6 +115,7 @@ pub(crate) struct Queue {
     waiting: BTreeMap<EntryId, Entry>,
     bytes: usize,
     in_flight: usize,
+    /// The source of entry ids and of the devices' turns.
     sequence: u64,
     devices: HashMap<Arc<DeviceKey>, Device>,
     accounts: HashMap<BareJid, Account>,
@@ -208,11 +217,13 @@ impl Queue {
             self.origin(&key).health.record_response();
         }
         if let Err(Action::RemoveToken(_)) = outcome {
+            // The token is dead, so the device's other notifications are dropped too.
             while self.take_unexpired(&key, now).is_some() {
                 self.metrics.dead_token.inc();
             }
         }
         self.device(&key).in_flight = None;
+        // The origin and the account each have room for another request now.
         self.ready_origins.replace(key.origin.clone());
         for parked in std::mem::take(&mut self.account(&key).parked) {
             self.schedule(&parked, now);
@@ -276,6 +287,7 @@ impl Queue {
             self.metrics.cancelled.inc();
             return;
         };
+        // A newer notification with the same collapse id has arrived meanwhile, and replaces the failed one.
         if self.find_collapsible(&key, &push).is_some() {
             self.metrics.collapsed.inc();
         } else {
@@ -370,11 +382,14 @@ impl Queue {
         }
     }
 
+    /// The device's waiting notification with the same collapse id as `push`. Of two such notifications, only the newer
+    /// one is sent.
     fn find_collapsible(&self, key: &DeviceKey, push: &Push) -> Option<EntryId> {
         push.collapse_id.as_ref()?;
         self.devices.get(key)?.others.iter().copied().find(|id| self.waiting[id].push.collapse_id == push.collapse_id)
     }
 
+    /// Removes and returns the device's next notification, and drops the expired ones before it.
     fn take_unexpired(&mut self, key: &DeviceKey, now: Instant) -> Option<Entry> {
         loop {
             let id = self.device(key).next_entry()?;
@@ -434,8 +449,9 @@ impl Queue {
     }
 }
 
-/// Doubles from 1 s, and stays at 8 s for about three minutes, so that a short outage ends promptly. Jitter adds up to
-/// a quarter. A provider's `minimum` doubles twice.
+/// The delay before a device's next attempt, after `failures` consecutive failures. It doubles from 1 s, and stays at 8
+/// s for about three minutes, so that delivery resumes promptly after a short outage. It is at least the provider's
+/// `minimum`, which doubles with the second and the third failure. Jitter adds up to a quarter.
 fn backoff(failures: u32, minimum: Duration) -> Duration {
     let seconds = match failures {
         ..=3 => 1 << failures.saturating_sub(1),
