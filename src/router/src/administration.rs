@@ -1,4 +1,7 @@
 //! Handles the administration requests that operators and other routers send to a router.
+//!
+//! Cluster commands run on the leader of `meta`, the Raft group that holds the cluster's membership and the placement
+//! of its shards.
 
 use std::sync::Arc;
 
@@ -89,6 +92,7 @@ impl Router {
         };
         match meta::propose(meta, &command).await {
             Ok(MetaOutcome::Done) => Ok(CommandOutcome::Done),
+            // Of these commands, `meta` refuses only the departure of the last router.
             Ok(_) => Err(AdministrationError::Invalid(notice!(
                 "last-router",
                 "the last router can't leave: stop it instead"

@@ -1,4 +1,5 @@
-//! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data.
+//! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data. The members are recorded in
+//! `meta`, the Raft group that holds the cluster's membership and placement.
 //!
 //! Routers find each other through the configured DNS names: the name of any router, or one name that resolves to all
 //! of them. When several start together, their shared database decides which one bootstraps the cluster: the first to
@@ -102,8 +103,10 @@ pub fn join(router: Arc<Router>, host: RaftHost) -> BoxFuture<'static, Result<()
 async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
     let stored_member = load_node_identity(&router, &host)?;
     check_raft_data_is_current(&host, stored_member)?;
+    // The stored identity is set at once, so that peers that ask during the rejoin see this router as a member.
     router.set_membership(stored_member);
     let disk = load_or_create_disk_id(&host).await?;
+    // `is_recorded` says whether `meta` has this router's current address and version.
     let ((cluster, node), is_recorded) = match stored_member {
         Some(member) => (member, rejoin(&router, disk, member).await?),
         None => {
@@ -278,6 +281,7 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> 
     // After the cluster was bootstrapped again, surviving routers still report the old cluster id and do not count.
     let is_bootstrapped =
         reachable.iter().any(|identity| identity.membership.is_some_and(|(cluster, _)| cluster == marker.cluster));
+    // The marker names this disk, so this router has won the right to bootstrap the cluster.
     if marker.disk_id == disk && !is_bootstrapped {
         return Ok(AdmissionOutcome::Admitted((marker.cluster, BOOTSTRAP_NODE)));
     }

@@ -1,4 +1,5 @@
-//! Applies a new layout on this router, without a restart.
+//! Applies a new *layout*, the division of the accounts into shards, on this router without a restart. Each layout has
+//! a higher *generation* than the one that it replaces.
 //!
 //! The router stops its old leaders before it routes by the new shard count. Routers of different layouts refuse each
 //! other's forward links, and connection managers take the count with the newest generation.
@@ -36,6 +37,7 @@ pub(super) async fn adopt(router: &Router, host: &RaftHost, state: &MetaState) {
         router.learn_leader(Leader { shard, term: term_in_generation(generation, 0), node: None });
     }
     router.set_layout(generation, state.shard_count());
+    // A lane queues the stanzas for one shard's leader, so the old layout's lanes are obsolete.
     router.lanes.clear();
     attach::send_router_list(router);
     router.set_bootstrapped();
@@ -45,6 +47,7 @@ pub(super) async fn adopt(router: &Router, host: &RaftHost, state: &MetaState) {
 /// Deletes the Raft data of earlier layouts. This also runs at each start, in case the router was down or killed.
 async fn delete_retired_groups(host: RaftHost, last_retired_group: u32) {
     let mut groups = 0;
+    // Group 0 is `meta`, which is never retired.
     for group in 1..=last_retired_group {
         match host.delete_group(GroupId(group)).await {
             Ok(had_data) => groups += u32::from(had_data),
@@ -56,7 +59,8 @@ async fn delete_retired_groups(host: RaftHost, last_retired_group: u32) {
     }
 }
 
-/// The initial states of the new shards that inherit records. Empty unless new shards are starting.
+/// The initial states of the new shards that inherit records, such as room occupants, from the replaced shards. Empty
+/// unless a resharding is in its phase `Starting`.
 pub(super) fn inherited_states(state: &MetaState) -> BTreeMap<ShardId, ShardState> {
     let mut states = BTreeMap::<_, ShardState>::new();
     let Some(Resharding { phase: Phase::Starting, records, shard_count }) = &state.layout().resharding else {

@@ -1,5 +1,7 @@
-//! The work of the leader of `meta`. It bootstraps the state, assigns the voters of `meta`, executes the plan, starts
-//! quorum recovery for leaderless shards, and removes routers that no longer hold replicas.
+//! Places the shards' replicas on the routers. The placer runs on the leader of `meta`, the Raft group that holds the
+//! cluster's membership and placement. It bootstraps that group's state, assigns its voters, executes the steps that
+//! `meta::plan` computes, starts quorum recovery for leaderless shards, and removes leaving routers that no longer hold
+//! replicas.
 //!
 //! Each placement step is recorded in the replicated state before it starts and is idempotent, so the next leader of
 //! `meta` can resume it.
@@ -197,6 +199,7 @@ impl Placer {
     /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can
     /// be admitted.
     fn record_lost_routers(&mut self, state: &MetaState) {
+        // A new leader of `meta` has no replies yet, so it calls no router lost until it has led for that long.
         let is_lost =
             |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
         let lost: BTreeSet<_> = state.router_entries().map(|entry| entry.info.node).filter(is_lost).collect();
@@ -205,8 +208,8 @@ impl Placer {
         self.router.set_lost_routers(lost);
     }
 
-    /// The planner's input. A router that has long been silent counts as leaving if enough others remain, but is not
-    /// removed.
+    /// The planner's input. A router that has been silent for `replica_replacement_after` counts as leaving if enough
+    /// others remain, so its replicas move away. It stays a member of the cluster.
     fn view(&self, state: &MetaState) -> ClusterView {
         let mut view = planner_input(&self.router, state, |node| !self.is_responsive(node));
         let timeout = self.router.config.replica_replacement_after;
@@ -246,6 +249,7 @@ impl Placer {
         let voters = plan::meta_voters(&view.members, membership.voters.last().map_or(&[], Vec::as_slice));
         let mut members: Vec<_> = state.routers().cloned().collect();
         members.extend(membership.members.iter().filter(|member| in_removal_grace.contains(&member.node)).cloned());
+        // `membership.voters` is a list of sets, which has two entries during a change by joint consensus.
         let has_planned_voters = membership.voters == [voters.clone()];
         let has_planned_members =
             members.len() == present.len() && members.iter().all(|member| present.contains(&member.node));
@@ -332,6 +336,7 @@ impl Placer {
                 resharding::advance(&router, &meta, members).await.map_err(|error| error.to_string())
             });
         }
+        // The old shards are being fenced off and replaced, so none of them is recovered.
         if let Phase::Fencing(_) = phase {
             self.leaderless_since.clear();
             return Ok(());
@@ -405,6 +410,7 @@ impl Placer {
         if overdue.is_empty() {
             return Ok(());
         }
+        // Each recovered shard needs a new generation, which makes its new Raft group outrank the old one.
         let mut generations = Vec::new();
         for _ in &overdue {
             generations.push(self.router.take_generation_after(0).await.map_err(|error| error.to_string())?);

@@ -16,8 +16,8 @@ use crate::router::{Router, UNREACHABLE_AFTER};
 /// How often a follower of `meta` calls its leader.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Calls the leader of `meta` regularly, so that the leader knows that it is reachable. A follower learns the same from
-/// heartbeats.
+/// Calls the leader of `meta` regularly. These calls show the leader that other routers can reach it. A follower needs
+/// no such calls, because the leader's heartbeats show it the same.
 pub async fn probe_leader(router: Arc<Router>) {
     loop {
         if let Some(leader) = router.meta_leader_address() {

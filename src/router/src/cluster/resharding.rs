@@ -11,8 +11,9 @@
 //! 3. **Start.** New groups begin in that generation, with all their voters and their share of the records. Terms and
 //!    session numbers contain the generation, so none repeats.
 //!
-//! The reset after a database rollback would not do: it passes sessions to a successor shard and drops the records.
-//! Moving live sessions would change their ids, which are in every frame and deduplication key.
+//! Two alternatives do not work. The reset that replaces a shard after a database rollback passes its sessions to one
+//! successor shard, and drops the records. Moving live sessions to the new shards would change their ids, which are in
+//! every frame and deduplication key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +62,7 @@ pub(crate) async fn begin(router: &Arc<Router>, meta: &Group<MetaMachine>, count
     }
     let state = meta.read(|machine| machine.0.clone());
     check_versions(router, &state)?;
+    // Only a new resharding needs a healthy cluster. A repeated command must succeed while one is under way.
     if state.resharding_phase().is_none() && count != state.shard_count() {
         check_health(router, &state).await?;
     }
@@ -137,7 +139,8 @@ async fn drain(router: &Router, meta: &Group<MetaMachine>, state: &MetaState) ->
     for reply in join_all(requests.iter().map(|request| request_drain(router, *request))).await {
         reply?;
     }
-    // The records are final only now, because the sessions of one shard leave the rooms of the others.
+    // The records are final only once all shards are drained, because a session that ends in one shard also leaves
+    // rooms in the others.
     let generation = router.take_generation_after(0).await.map_err(database_error)?;
     commit(meta, LayoutCommand::ClearRecords).await?;
     try_join_all(requests.into_iter().map(|request| copy_records(router, meta, request))).await?;
@@ -227,6 +230,7 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
     check_health(router, &state).await?;
     commit(meta, LayoutCommand::Configure(configured)).await?;
     let shards = state.shard_count();
+    // The first agreed number is only recorded. Resharding follows a later change of that number.
     if state.layout().configured_count.is_none() && configured != shards {
         tracing::warn!(
             configured,
