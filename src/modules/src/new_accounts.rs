@@ -71,7 +71,7 @@ impl Module for NewAccounts {
 
 /// An account's cached state.
 struct Usage {
-    /// `None` if the account is exempt.
+    /// When the account was created, in Unix milliseconds. `None` if the account is exempt from the limit.
     created_at: Option<u64>,
     /// When each peer was first contacted, by the hash of its address, or `NOT_A_STRANGER`.
     contacted: BTreeMap<String, u64>,
@@ -155,8 +155,8 @@ impl NewAccounts {
 
     /// Refuses a stanza with which a new account would exceed its limit.
     async fn check(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Flow, StoreError> {
-        // A stanza without a session comes from a command, and is exempt. So are all stanzas while the store is away,
-        // because an outage of the database must not stop conversations.
+        // A stanza without a session comes from an admin command, and is exempt. So are all stanzas while the database
+        // is unreachable, because an outage must not stop conversations.
         if context.session.is_none()
             || stanza.kind.is_error()
             || stanza.flags.is_chat_state_alone()

@@ -1,4 +1,5 @@
-//! A stanza error with an application-specific condition.
+//! Refuses requests. A `Refusal` is a stanza error that can also carry an application-specific condition for clients,
+//! and a coded notice for administrators.
 
 use vesta_engine::ClusterFeature;
 use vesta_engine::StoreError;

@@ -56,6 +56,8 @@ impl Service for SharedState {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        // A late write of an earlier shard leader could otherwise change the value after it is read, and so give a
+        // lease to two managers.
         context.wait_for_fence().await?;
         let current = read_xml(context.store(), &context.account.jid, VALUE_KEY).await?;
         let is_iq_set = true;

@@ -131,7 +131,9 @@ impl StrangerFilter {
     }
 
     /// Returns whether a message passes. A room's invitation or decline is judged by the sender that it names, and its
-    /// text is removed from `stanza` unless that sender is known and the room can vouch for the name.
+    /// text is removed from `stanza` unless that sender is known and the room can vouch for the name. A room *vouches*
+    /// for a name if it can know that the name is true: a local room for anyone, and a remote room only for the users
+    /// of its own server.
     async fn admit(
         &self,
         context: &mut Context<'_>,

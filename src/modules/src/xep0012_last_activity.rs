@@ -116,10 +116,12 @@ impl IqHandler for LastActivity {
 #[async_trait]
 impl Hook<SessionUnavailable> for LastActivity {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
-        // The last resource also goes offline when its account is removed. Record nothing in that case.
+        // Only the last available resource is recorded. It also goes offline when its account is removed, and then
+        // nothing is recorded.
         if is_available(context) || context.account_exists().await == Ok(false) {
             return Flow::Continue;
         }
+        // The time of the logout would reveal that an invisible user was online.
         if was_invisible(context, &event.stanza).await {
             return Flow::Continue;
         }

@@ -80,6 +80,8 @@ impl IqHandler for InfoHandler {
         if let NodeLookup::Found(answer) = node {
             return Ok(Some(answer));
         }
+        // Access is checked before an unknown node is reported, because `item-not-found` would tell a stranger that the
+        // account exists.
         let disco = visible_disco(context, request).await?.ok_or(Condition::ServiceUnavailable)?;
         if let NodeLookup::Unknown = node {
             return Err(Condition::ItemNotFound.into());

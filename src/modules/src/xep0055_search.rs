@@ -187,6 +187,7 @@ impl Hook<Signal> for UserSearch {
 #[async_trait]
 impl Hook<Rename> for UserSearch {
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        // Only the account under its new name has values to report.
         if context.account.jid != rename.new {
             return Flow::Continue;
         }
@@ -377,6 +378,7 @@ impl UserSearch {
             after = batch.get(BATCH_ACCOUNTS as usize - 1).cloned();
             for account in batch {
                 let Some(values) = directory.values_by_account.get(&account) else { continue };
+                // The accounts that routers create for `vesta probe` are never listed.
                 if !probe_name::matches(&account) && criteria.matches(&account, values) {
                     found.push((account, values.clone()));
                 }
@@ -454,6 +456,7 @@ impl Service for UserSearch {
     }
 
     async fn account_removed(&self, context: &Context<'_>, _: &str) -> Result<(), AccountError> {
+        // Empty values replace the cached ones, so that the name's next owner is not found by them.
         signal_change(context, &SearchableValues::default());
         Ok(())
     }

@@ -1,7 +1,8 @@
-//! The recently used part of a host's groups: accounts' memberships, headers, member lists, and the groups that are
-//! shown to a group.
+//! A router's in-memory cache of one host's groups, which holds the recently used part: accounts' memberships, groups'
+//! headers and member lists, and the groups that are shared with each group.
 //!
-//! A query returns `None` if it lacks an entry, and notes that in [`GroupIndex::missing`].
+//! The index does no I/O. A query that lacks an entry returns `None` and notes the entry in [`GroupIndex::missing`].
+//! `loading` then reads the noted entries from the store, and the query runs again.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -26,7 +27,8 @@ pub(super) struct GroupIndex {
     headers: HashMap<GroupId, Entry<KnownHeader>>,
     /// Each of these also has an entry in `headers`.
     groups: HashMap<GroupId, Entry<LoadedGroup>>,
-    /// The groups that may be shared with a group, or with [`EVERYBODY`]. Their headers decide.
+    /// By the name of a viewer group, or by [`EVERYBODY`]: the groups that may be shared with it. The store can list
+    /// too many, so a query checks each group's header.
     shown_to: HashMap<String, Entry<BTreeSet<GroupId>>>,
     views: HashMap<Memberships, Arc<View>>,
     missing: Missing,
@@ -63,9 +65,11 @@ impl<T> Entry<T> {
 pub(super) struct KnownHeader {
     /// `None` if the group does not exist.
     pub(super) header: Option<Arc<Header>>,
-    /// Whether the cached memberships match this version even if the router has missed announcements.
+    /// Whether the cached memberships are known to match this version of the group, even if the router has missed an
+    /// announcement of a change. It is `false` for a header that a lookup has merely read.
     pub(super) is_confirmed: bool,
-    /// Changes when unknown members may have left.
+    /// Rises when members may have left the group and the router does not know which. That invalidates all cached
+    /// memberships in this group.
     generation: u64,
 }
 
@@ -260,6 +264,7 @@ impl GroupIndex {
 
     /// Advances a known group by one version.
     pub(super) fn edit(&mut self, id: GroupId, header: Arc<Header>, is_confirmed: bool, members: MemberChanges) {
+        // A group that is not cached has no entry to update.
         let Some(known) = self.known(id) else { return };
         self.forget_accounts(members.keys());
         if let Some(group) = self.groups.get_mut(&id) {

@@ -1,4 +1,8 @@
-//! Reads the entries that a router's index lacks, and the changes to those that it has.
+//! Fills a router's `GroupIndex` from the store: reads the entries that queries have lacked, and the changes to the
+//! groups that are cached.
+//!
+//! A router learns of a change when the group's leader announces it, or later from the store's log of changed groups. A
+//! cached header is *confirmed* once the cached memberships are known to match its version.
 //!
 //! A header is read before its members. They may thus be newer than the header, in which case its next version corrects
 //! them.
@@ -23,7 +27,8 @@ use crate::entity::decode_stored;
 
 /// The keys of the header and of the pending change.
 const HEADER_KEYS: Range<&str> = GROUP_KEY..MEMBER_KEY_PREFIX;
-/// A range for reading the marker of an unfinished import.
+/// A range of keys that holds `import`, the marker of an unfinished import.
+/// the space.
 const IMPORT_KEYS: Range<&str> = UNFINISHED_IMPORT_KEY.."import!";
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -117,7 +122,8 @@ impl GroupLoader<'_> {
     pub(super) async fn read_headers(&self, ids: &BTreeSet<GroupId>, cause: Cause) -> Result<(), StoreError> {
         let addresses = self.addresses(ids)?;
         let mut stored = self.store.data_in_range(&addresses, HEADER_KEYS).await?;
-        // A group whose import has not ended counts only once an administrator repairs it.
+        // A group with an unfinished import is treated as missing. Only an administrator's command, and the
+        // announcement of its change, see the group, so that it can be repaired.
         if matches!(cause, Cause::Query | Cause::Log) {
             let markers = self.store.data_in_range(&addresses, IMPORT_KEYS).await?;
             stored.retain(|group, _| markers.get(group).is_none_or(|it| it.is_empty()));
@@ -147,7 +153,9 @@ impl GroupLoader<'_> {
         match (known, header, record) {
             // The cached version is current.
             (Some(known), header, _) if known.header == header && (known.is_confirmed || is_lookup) => {}
-            // Every router that leads a shard has been told of this version. Any other finds it in the log.
+            // A lookup reads an uncached group that has no pending change. Every router that leads a shard has been
+            // told of this version, so no cached account is forgotten. Any other router finds the change in the log,
+            // which is why the header stays unconfirmed.
             (None, header, None) if is_lookup => {
                 let is_confirmed = false;
                 lock(self.index).put_header(id, header, is_confirmed);
@@ -186,8 +194,8 @@ impl GroupLoader<'_> {
         Ok(members)
     }
 
-    /// Applies an unknown difference, in which any cached account may have joined. Forgets the members or all accounts,
-    /// whichever are fewer.
+    /// Replaces a group's header when the changes to its members are unknown. Any cached account may have joined, so
+    /// this drops the cached memberships of the group's members, or of all accounts if those are fewer.
     async fn replace_group(
         &self,
         id: GroupId,

@@ -1,4 +1,6 @@
-//! A group and its stored form: one header, and one value per member with the member's name in rosters.
+//! A group and its stored form: one header, and one value per member with the member's name in rosters. The *header*
+//! has the group's name, label, sharing and version. A *viewer group* is another group whose members see this one in
+//! their rosters.
 //!
 //! The database's triggers depend on the subdomain, the keys, and the XML of a header's sharing.
 

@@ -1,4 +1,7 @@
 //! Retracts and removes one-to-one messages, in archives and offline storage.
+//!
+//! A user *retracts* a message (XEP-0424) with another message, which the shards of both parties see. An administrator
+//! *removes* one with a command. Either way, the stored entry is replaced by a tombstone.
 
 use std::sync::Arc;
 
@@ -23,7 +26,8 @@ use crate::entity::parse_stored_xml;
 use crate::senders::{Senders, is_local_occupant};
 
 const PAGE_MESSAGES: u32 = 64;
-/// After a failed search, that peer's retractions search only one page for this long.
+/// After a search has found nothing, retractions in that conversation search only one page for this long. Retractions
+/// with unknown ids thus cannot cause one long scan after another.
 const SEARCH_PAUSE_MS: u64 = 5_000;
 /// The most time between the sender's and the recipient's copy of a message.
 const COPY_DELAY_MS_MAX: u64 = 60_000;
@@ -94,6 +98,7 @@ impl Retractor {
         let is_target = |message: &Element| is_retracted_by(message, &request, &target_id, is_own);
         let is_one_page = has_search_failed_recently(context, &peer);
 
+        // The retracted message may still be on its way to the store.
         context.wait_for_writes().await?;
         for view in VIEWS {
             let query = StoredQuery { after, ..conversation(view, Some(&peer)) };

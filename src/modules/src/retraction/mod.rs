@@ -1,8 +1,8 @@
 //! Removes a message from the places that hold it, after a retraction (XEP-0424), a moderation (XEP-0425) or an
 //! administrator's command.
 //!
-//! The stored entry is the one copy that every deletion changes, also clearing, expiry and erasure. The other places
-//! follow it:
+//! The entry in the message store is the authoritative copy. Every kind of deletion changes it, including clearing,
+//! expiry and erasure. The other places follow it:
 //!
 //! - archive, offline storage: They share the entry, which becomes a tombstone or is deleted. Sender and recipient each
 //!   have one

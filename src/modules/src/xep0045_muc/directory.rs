@@ -1,4 +1,7 @@
 //! The catalog of a service's rooms, for administrators' lists and channel search (XEP-0433).
+//!
+//! Each room has one entry, with a sort key for each order of the catalog and a summary from which lists are built
+//! without loading the room. Orders are identified by their number.
 
 use vesta_engine::catalog::{CatalogEntry, CatalogRow, StaleValue};
 use vesta_management::list::fold;
@@ -38,7 +41,8 @@ pub(crate) struct RoomSummary<'a> {
     pub(crate) has_password: bool,
     pub(crate) is_non_anonymous: bool,
     is_locked: bool,
-    /// For a temporary room, the generation in which it was stored. The room is not listed in any other.
+    /// For a temporary room, the cluster generation in which it was stored. A new generation has lost the occupants,
+    /// and with them the room, so the room is not listed in any other.
     temporary_room_generation: Option<u64>,
 }
 

@@ -50,7 +50,8 @@ pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> R
     if is_archive_empty {
         return Ok(());
     }
-    // `Auto` keeps no archives in a database from an early release, which is known by its keeping retracted messages.
+    // `Auto` keeps no archives in a database from before release 0.1.3. Such a database is recognised by its mark for
+    // keeping retracted messages.
     if policy == TemporaryRooms::Auto && store.has_kept_retracted_messages().await? {
         return Ok(());
     }

@@ -123,6 +123,7 @@ impl VCards {
     /// fields that extensions store themselves, and `public` also lacks the fields that only the owner may read.
     async fn set(&self, context: &mut Context<'_>, writer: &Jid, vcard: VCard) -> IqAnswer {
         let mut submitted = vcard.as_element().clone();
+        // An app adds this child to the vCards that it writes. The marker itself is not stored.
         let marker = vesta_engine::login::app_marker();
         let removed_marker = submitted.take_child(marker.namespace(), marker.name());
         let is_from_app = removed_marker.is_some();

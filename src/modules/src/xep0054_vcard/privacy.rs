@@ -1,8 +1,9 @@
-//! Hides the email addresses and telephone numbers that an app has set from all other users.
+//! Hides the email addresses and telephone numbers that an app has set from all other users. An *app* is the operator's
+//! own application, which writes vCards through its back end or through a login token.
 //!
-//! An account stores the source of these fields beside its vCard. Once an app is the source, no other writer
-//! becomes the source, because clients and administrators write back the fields that they have read. Imports and
-//! earlier releases store no source, so the source of their vCards is inferred.
+//! An account stores the *source* of these contact details beside its vCard: an app, or another writer. Once an app is
+//! the source, no other writer becomes the source, because clients and administrators write back the fields that they
+//! have read. Imports and earlier releases store no source, so the source of their vCards is inferred.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;

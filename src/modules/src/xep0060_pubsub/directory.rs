@@ -70,6 +70,7 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
 }
 
 /// Reads the nodes that a user with these memberships can discover. `query` selects from [`PUBLIC_NODES`].
+/// `memberships` has the user's affiliation and subscriptions by node name.
 pub(super) async fn read_discoverable(
     context: &Context<'_>,
     query: &CatalogQuery,

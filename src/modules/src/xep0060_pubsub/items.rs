@@ -1,6 +1,7 @@
 //! Publishing, retracting, purging and retrieving items (§6.5, §7, §8.5).
 //!
-//! The store orders a node's items by position: the item's time of publication in microseconds, made unique.
+//! The store orders a node's items by position: the item's time of publication in microseconds, made unique. A node's
+//! *index* lists its items' ids, positions and sizes, without their payloads.
 
 use std::ops::RangeInclusive;
 
@@ -274,6 +275,7 @@ impl Transaction<'_> {
         self.changed_item_nodes.insert(name.to_owned());
         self.state.total_item_bytes =
             Some((total_bytes_before + added_bytes).saturating_sub(replaced_bytes.unwrap_or(0)));
+        // Expired items are the oldest, so this removes them together with the surplus ones.
         self.keep_newest(name, max_items.min(unexpired))?;
         let is_new_item = replaced_bytes.is_none();
         if is_new_item && is_overfull {

@@ -113,7 +113,8 @@ impl Transaction<'_> {
     /// Drops the cached last items that this transaction makes out of date.
     pub(super) fn invalidate_last_items(&mut self) {
         for (name, node) in &mut self.state.nodes {
-            // For a node that stores no items, the cache is the only copy, so a change to some node must not drop it.
+            // `has_node_changes` does not say which node has changed, so it invalidates every node that can reload its
+            // item. A node that stores no items keeps its cache, which is the only copy.
             let is_stored = node.options.is_enabled("persist_items");
             if (self.has_node_changes && is_stored) || self.changed_item_nodes.contains(name) {
                 node.last_item = None;

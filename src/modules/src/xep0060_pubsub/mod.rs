@@ -14,6 +14,7 @@
 //! - `quota`: the limits on stored bytes and on the number of personal nodes
 //! - `notifications`, `discovery`: event notifications and their recipients; disco for nodes
 //! - `last_items`: sends and caches the nodes' newest items
+//! - `logins`: tells the service of a local user's login, so that nodes send their newest items
 //! - `owner_view`: items that only a personal node's account sees
 //! - `service`, `directory`: the service's domain; the catalog of its nodes
 //! - `commands`, `configuration`, `requests`: the administrators' commands; their typed fields; their requests to nodes

@@ -123,7 +123,8 @@ impl Transaction<'_> {
         let mut audience = Audience::default();
         candidates.push(self.address.clone().into());
         if contacts.is_visible_to_domain() {
-            // The audience may start as the whole domain. Members can be exceptions to it, so each of them is checked.
+            // A shared group shows the account to its whole domain, so the audience may start as that domain. The
+            // node's members can be exceptions to it, such as outcasts, so each of them is checked.
             let members = node.members.keys().filter(|member| contacts.is_presence_subscriber(member));
             candidates.extend(members.cloned().map(Jid::from));
             if matches!(node.options.access_model(), AccessModel::Open | AccessModel::Presence) {

@@ -18,7 +18,8 @@ use crate::entity::parse_stored_xml;
 use crate::groups::stored::{GROUP_KEY, Header, Sharing, find_description};
 
 pub(super) const GROUPS: Catalog = Catalog { key: GROUP_KEY, describe };
-/// The field of each order. The first is the default order.
+/// The catalog keeps the groups in several orders, and this is the field by which each one sorts. The first is the
+/// default order, for a request that names no field.
 const ORDERS: [&str; 8] =
     ["", "name", "label", "hidden", "shared_with", "viewer_groups", "description", "member_count"];
 const DEFAULT_ORDER: usize = 0;

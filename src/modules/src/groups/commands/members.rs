@@ -32,10 +32,11 @@ pub(super) async fn page(
     let window = Window::of(listing);
     let continues_sorted_list = listing.paging.cursor.is_some() && !listing.has_default_order();
     let uses_index = if continues_sorted_list {
-        // The two methods have different cursors for such a list. A later page therefore keeps the first page's method,
-        // even if the group's size has changed.
+        // Sorting in memory and using the index give such a list different cursors. A later page therefore keeps the
+        // first page's method, even if the group's size has changed.
         has_index_cursor(listing)
     } else {
+        // Without the index, a search or another order has to read the whole list of members.
         let is_too_large_for_memory = size > EXACT_TOTAL_MAX;
         window.is_whole_list() && is_too_large_for_memory
     };

@@ -35,6 +35,8 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
     let new = old.sibling(&new_name);
     let Header { label, sharing, .. } = old.header(&call).await?;
     check_name(&new.name).map_err(|cause| ErrorKind::Invalid.because(cause).at("new_name"))?;
+    // The rename ends by deleting the old group. So the caller must be allowed to delete it, and neither a directory
+    // nor the configuration file may depend on it.
     old.check_permitted(&call, &Request::Delete).await?;
     call.require_unsynchronized(host, &old.name, None).await?;
     call.require_group_not_in_file(host, &old.name)?;
@@ -45,9 +47,10 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
     old.extend_privacy_rules(&call, label.as_ref().unwrap_or(&new.name)).await?;
     new.send_request(&call, Request::Configure { label, sharing }).await?;
     old.replace_as_viewer(&call, Some(&new.name)).await?;
+    // The rooms and the host's bookmarks store the group's name, so each of them is told the new one.
     let bookmarks = service_address(Some(ENTITY_NAME), SUBDOMAIN, host);
-    for holder in rooms.into_iter().chain(bookmarks) {
-        none_if_not_found(call.request(&holder, GroupRenamed { old: old.name.clone(), new: new.name.clone() }).await)?;
+    for entity in rooms.into_iter().chain(bookmarks) {
+        none_if_not_found(call.request(&entity, GroupRenamed { old: old.name.clone(), new: new.name.clone() }).await)?;
     }
     call.rename_group_in_settings(host, &old.name, &new.name).await?;
     // The members may have changed meanwhile.

@@ -28,6 +28,7 @@ impl PendingBookmarks {
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
         let has_told_routers = !context.all_routers_support(ClusterFeature::SharedBookmarks)
             || tell_other_routers(context, &BookmarksChanged {}).await;
+        // `earlier` has each changed bookmark as it was before the change.
         for before in &self.earlier {
             let after = list.by_name.get(&before.name).map(Arc::as_ref);
             signal_change(context, &groups, before, after).await?;
@@ -70,11 +71,12 @@ async fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookm
 
 /// Tells the host's online accounts among `to` that the bookmarks for these targets may have changed.
 async fn signal(context: &Context<'_>, targets: &[&str], mut to: Audience) -> Result<(), StoreError> {
+    // An address on another domain is in `exceptions` only to be included, and gets no bookmarks from this host.
     to.exceptions.retain(|it| it.domain() == context.host.domain);
     context.signal_audience(CHANGE_SIGNAL, &context.random_id(), targets.join("\n").into(), to).await
 }
 
-/// Tells the accounts that have joined or left a group of its bookmarks.
+/// Tells the accounts that have joined or left a group that they gain or lose the group's bookmarks.
 pub(crate) async fn signal_moved_members(
     context: &Context<'_>,
     list: &BookmarkList,

@@ -121,6 +121,7 @@ impl PendingChange {
         let related = groups.query(context, |it| Related::find(it, &before.header, &after.header)).await?;
         let notices = notices::plan(&context.host.domain, &related, before, after, &self.renamed);
         for (mut to, notice) in notices {
+            // Members on other domains are dropped from the audience, because only this host's accounts get notices.
             to.exceptions.retain(|it| it.domain() == context.host.domain);
             for part in notice.encode() {
                 context.signal_audience(NOTICE_SIGNAL, &after.header.version, part, to.clone()).await?;
@@ -186,6 +187,7 @@ fn signal_members(context: &Context<'_>, before: &LoadedGroup, after: &LoadedGro
     if is_invisible(before) && is_invisible(after) {
         return;
     }
+    // The signal lists the members who have joined or left, or all members if only the header has changed.
     let all = before.members() | after.members();
     let moved = before.members() ^ after.members();
     // An unknown previous version makes the recipient read the group from the store.

@@ -2,6 +2,9 @@
 //!
 //! Users fall into a few classes, by whether they were and are members and viewers. All users of a class get the same
 //! notice, so the work does not depend on the number of pairs.
+//!
+//! A *viewer* is a user whose roster shows the group. Sets of users are `Audience`s: an optional whole domain, and
+//! `exceptions`, which are left out if they are at that domain and included otherwise.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,7 @@
 //! Checks and stores the changes to a host's bookmarks, on their entity's shard.
 //!
-//! Accounts and groups wait for this entity, so it must wait for neither.
+//! All bookmarks of a host belong to one entity of the groups service. Accounts and groups send it requests and wait
+//! for the response, so it must not wait for either: that could deadlock.
 
 use std::sync::Arc;
 
@@ -97,6 +98,7 @@ fn change_accounts(list: &mut BookmarkList, request: Request) -> Result<(), Stan
     let (removed, replacement) = match request {
         Request::Remove(accounts) => (accounts, None),
         Request::Replace { old, new } => ([old].into(), Some(new)),
+        // The list stays as it is. The caller then publishes the pending change.
         Request::Publish => return Ok(()),
         _ => return Err(Condition::BadRequest.into()),
     };

@@ -42,6 +42,8 @@ impl Service for Groups {
         if let Some(request) = RouterRequest::decode(is_set, &payload) {
             return self.reload_for_router(context, request).await;
         }
+        // The requests below read the stored state and then change it, so no write of an earlier leader may still be in
+        // flight.
         context.wait_for_fence().await?;
         if context.account.jid.local() == Some(bookmark_list::ENTITY_NAME) {
             bookmarks::administer(context, &self.cache, &payload).await?;
@@ -56,6 +58,7 @@ impl Service for Groups {
         if group_address(account.domain(), None).is_some_and(|service| service.domain() == domain) {
             self.cancel_subscriptions(context).await?;
         }
+        // The groups that have the account as a member, and the bookmarks entity if a bookmark names the account.
         let mut holders = values_by_account(context, domain, &member_key(account)).await?;
         holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
         for (holder, _) in holders {
@@ -109,7 +112,8 @@ impl Groups {
                 let group = self.cache.group(context, &group.name).await?.ok_or(Condition::ItemNotFound)?;
                 return Ok(Some(member_list("group", &group.members)));
             }
-            // An unreachable router must not prevent a further change, which is published to it with the earlier one.
+            // A failure to republish is ignored here, because an unreachable router must not prevent a further change.
+            // That router learns of both changes when the new one is published.
             (request, Some(group)) => self.change(context, &group, request).await?,
         }
         Ok(None)
@@ -178,7 +182,8 @@ impl Groups {
         self.save_edit(context, header, change, roster_name).await
     }
 
-    /// Marks the group as containing every account, if it can hold `count` members. `None` removes the mark.
+    /// Marks the group as containing every account, if it can hold `count` members. `None` removes the mark. A hidden
+    /// group of all accounts has no size limit, so its size is not checked.
     async fn include_all(
         &self,
         context: &Context<'_>,

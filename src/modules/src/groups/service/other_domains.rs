@@ -39,6 +39,7 @@ impl Groups {
     /// account has asked.
     pub(super) async fn update_subscriptions(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
         let mut wanted = self.cache.view(context, &context.account.jid).await?.contacts_on_other_domains();
+        // A member whose domain has no route cannot be asked.
         wanted.retain(|member| context.domain_kind(member.domain()).is_some());
         let stored = context.read_value(ASKED_KEY).await?.unwrap_or_default();
         let asked =
@@ -86,6 +87,7 @@ impl Hook<SessionAvailable> for Groups {
     }
 
     async fn on(&self, context: &mut Context<'_>, _: &mut SessionAvailable) -> Flow {
+        // A login must not wait for an unreachable database. The next login updates the subscriptions.
         if context.store().is_away() {
             return Flow::Continue;
         }
@@ -111,6 +113,8 @@ impl Hook<InboundSubscription> for Groups {
             Ok(_) => return Flow::Continue,
             Err(error) => return Flow::Reject(error.into()),
         }
+        // A group lets the requester see the account. So the request is approved without asking the user, and the
+        // requester gets the presence of each available session.
         send_subscription(context, PresenceType::Subscribed, &from);
         for available in context.sessions().iter().filter_map(|session| session.available.as_ref()) {
             context.fan_out(Envelope::clone(&available.stanza), &[from.clone().into()]);

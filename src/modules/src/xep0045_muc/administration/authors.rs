@@ -1,4 +1,8 @@
-//! Finds an account's messages in rooms.
+//! Finds an account's messages in rooms. Exports, renames and erasures need them.
+//!
+//! The database has an index of *holders*: the archives that may have messages of an author, each with a range of
+//! message ids. While that index is incomplete, every room's archive is read instead. Within an archive, a message is
+//! recognised by its author's occupant id (XEP-0421), which follows from the account's id and the room's secret.
 
 use std::ops::RangeInclusive;
 

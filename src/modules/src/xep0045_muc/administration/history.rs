@@ -69,6 +69,7 @@ struct OneMessage {
 async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
     // The message may be in the kept archive of a destroyed room that had this address.
     for archive in kept_archives_of(call.database(), &room).await? {
+        // Only an archived message has a numeric id. Any other id names a message in the room's memory.
         let Ok(number) = id.trim().parse() else { break };
         let deleted_count = call.database().delete_messages(&archive, &[StoredId(number)]).await?;
         if deleted_count > 0 {
@@ -86,6 +87,7 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
         call.request(archive, RemoveArchive {}).await?;
     }
     let outcome = clear_room(&call, &room).await;
+    // A destroyed room may have left kept archives, so a missing room is an error only if there were none.
     let room_exists = none_if_not_found(outcome)?.is_some();
     if !room_exists && kept.is_empty() {
         return Err(super::no_room(&room));

@@ -127,6 +127,8 @@ async fn page_by_occupants(
     filter: Option<Filter<'_>>,
 ) -> Result<Page<RoomRow>> {
     let store = call.database();
+    // A shard has one record per occupant, so these are the occupant counts by room. `None` if a shard has not
+    // answered.
     let counts = call.record_counts(services).await?;
     // With all counts and no filter, only the rooms that can be on the page are read. Otherwise all matches are.
     let (found, total) = match (&counts, filter) {

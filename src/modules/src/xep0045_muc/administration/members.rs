@@ -1,4 +1,7 @@
-//! The admin commands for private groups. Each step is idempotent, so repeating a call completes it.
+//! The admin commands for private groups. Such a group is a members-only room in which each member has a reserved
+//! nickname and, if the room allows it, a subscription (MUC/Sub). It is unrelated to the `groups` module.
+//!
+//! Each step is idempotent, so repeating an interrupted call completes it.
 
 use std::collections::BTreeMap;
 
@@ -186,6 +189,7 @@ async fn add_members(
             }
             _ => error,
         };
+        // A subscriber gets the room's messages without joining, and so needs no invitation.
         send_to_room(call, room, ChangeItems { items, invites: !subscribes }).await.map_err(explain)?;
     }
     for request in subscriptions {

@@ -30,8 +30,8 @@ impl AccountData for RoomPersonalData {
         let key = subscription_key(account);
         export.add_memberships(database, "room-subscription", &key, &key).await?;
         let Some(owner) = database.name_owner(account).await? else { return Ok(()) };
-        // An earlier release used the name as the id, so the name's former owners share it. Their messages are left
-        // out.
+        // An account from an earlier release has its name as its id, and so shares the id with the name's former
+        // owners. Messages from before the current owner are left out.
         let is_name_as_id = owner.id.as_str().contains('@');
         let since = if is_name_as_id { owner.since } else { Timestamp(0) };
         let mut messages = RoomMessages::find(database, account, owner.id).await?;

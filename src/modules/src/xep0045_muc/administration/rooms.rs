@@ -189,6 +189,7 @@ async fn create(
         notice = notice.followed_by(notice!("room-title-replaced", "The setting roomname has replaced the title."));
     }
     let form = build_form(&fields, Some(&owner), &settings)?;
+    // The form also has the `NAME=VALUE` settings. Reading it back lets `finish_creation` check those too.
     fields.configuration = Configuration::read(&form);
     submit_configuration(&call, &room, form).await?;
     if let Err(error) = finish_creation(&call, &room, fields).await {

@@ -115,8 +115,8 @@ async fn load_nicks(call: &CommandContext, account: &BareJid) -> Result<BTreeMap
     for target in call.request(account, ListDirectedPresence {}).await?.addresses {
         let Some(nick) = target.resource() else { continue };
         let room = target.to_bare();
-        let holders = real_addresses(call, &room, std::slice::from_ref(&target)).await?;
-        if holders.iter().any(|it| it.bare_str() == account.as_str()) {
+        let real_jids = real_addresses(call, &room, std::slice::from_ref(&target)).await?;
+        if real_jids.iter().any(|it| it.bare_str() == account.as_str()) {
             nicks.insert(room, nick.to_owned());
         }
     }

@@ -135,6 +135,7 @@ impl Hook<Signal> for RecordLeftRoom {
 /// moderator.
 pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeSet<String>) -> Result<(), StanzaError> {
     let account = &context.account.jid;
+    // During a rolling upgrade, a room may be on a router that does not know the request.
     if !context.all_routers_support(ClusterFeature::ConsentReviews) {
         return Ok(());
     }

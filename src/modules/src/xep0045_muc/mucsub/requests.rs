@@ -30,6 +30,7 @@ pub(crate) async fn handle(
         }
         ("unsubscribe", true) => {
             let request = Request::parse(from, payload)?;
+            // Once a user has left, only a contact may subscribe them to this room again.
             if request.is_own() && room.subscribers.get(from).is_some() {
                 consent::report_left(context, &request.account);
             }
@@ -149,8 +150,9 @@ pub(crate) async fn review(context: &Context<'_>, room: &mut Room, effects: &mut
     room.subscribers.needs_review = false;
     let outdated = room.outdated_subscribers();
     if !outdated.is_empty() {
-        // A rename reaches a room and its groups in any order, and counts as a pending removal of the old address
-        // meanwhile.
+        // A rename reaches a room and its groups in any order, so a renamed subscriber may briefly seem to have lost a
+        // group's affiliation. The store lists the old address as a pending removal until the rename is complete, and
+        // these subscribers are reviewed later.
         let renamed = context.store().pending_removals(None, PENDING_RENAMES_MAX).await?;
         room.review_subscribers_except(outdated, &renamed, effects);
     }

@@ -439,7 +439,8 @@ impl Room {
         occupant.jid == *person || (is_in_domain() && self.listed_affiliation(&occupant.jid) == Affiliation::None)
     }
 
-    /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7).
+    /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7). `to` is the new
+    /// affiliation, and `was_administrator` says whether the old one was admin or owner.
     pub(super) fn apply_affiliation(
         &mut self,
         affected: &[Occupant],

@@ -47,7 +47,8 @@ impl Mark {
     }
 }
 
-/// Each author's rooms. A room is listed twice while a former leadership still has a copy of it.
+/// For each author, the rooms in this process that have unarchived messages of that author. A room is listed twice if
+/// it was loaded again while an earlier leadership of its shard still holds the old copy in memory.
 fn rooms_by_author() -> MutexGuard<'static, BTreeMap<AccountId, Vec<BareJid>>> {
     static ROOMS: Mutex<BTreeMap<AccountId, Vec<BareJid>>> = Mutex::new(BTreeMap::new());
     ROOMS.lock().unwrap_or_else(PoisonError::into_inner)

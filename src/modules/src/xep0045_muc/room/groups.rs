@@ -144,6 +144,7 @@ impl Room {
         let before = self.groups.resolved.replace(groups.clone());
         self.compute_affiliations_version();
         let has_audience = !self.occupants.is_empty() || !self.subscribers.is_empty();
+        // `before` is `None` if the room was just loaded. There are then no earlier members to compare with.
         if has_audience && let Some(before) = before {
             self.announce_group_changes(&before, &groups, &mut effects);
         }
@@ -206,6 +207,7 @@ impl Room {
             let overrides_groups = self.is_administrator(&occupant.jid)
                 || self.personal_affiliation(occupant.jid.as_str()) != Affiliation::None;
             if overrides_groups {
+                // The effective affiliation is unchanged, so only the occupant's record is updated.
                 effects.records_to_put.push(occupant.to_record_change());
             } else {
                 let was_administrator = before >= Affiliation::Admin;

@@ -1,4 +1,7 @@
 //! The discussion history that a room sends to joining users (XEP-0045 §7.2.13 to §7.2.15).
+//!
+//! The room keeps its newest messages in memory. The same list serves retransmissions: a message is *in flight* while
+//! it may not have reached every occupant, and a new shard leader sends those messages again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -108,12 +111,14 @@ impl History {
         let first_in_flight = self.0.len().saturating_sub(self.in_flight_count());
         let archived = self.0.iter().skip(first_in_flight).filter(|it| it.is_archived());
         archived.scan(None, |last_id: &mut Option<u64>, entry| {
-            // Each retransmission names the one before it. The first names the id just below its own.
+            // Each retransmission names the id of the one before it, by which a recipient detects a gap. The first
+            // names the id just below its own.
             let id = entry.message.stored_id();
             let previous_id = last_id.unwrap_or(id - 1);
             *last_id = Some(id);
             let mut message = Envelope::clone(&entry.message);
             set_direct_previous_id(&mut message, StoredId(previous_id));
+            // With this flag, sessions that already have the message are skipped.
             message.flags.set(Flags::MAYBE_DELIVERED);
             Some(message)
         })
@@ -222,7 +227,8 @@ fn removal_id(at: Timestamp, message: &Envelope) -> String {
     }
 }
 
-/// A copy of `message` with a delay stamp (XEP-0203).
+/// A copy of `message` with a delay stamp (XEP-0203). It loses its stored id and its deduplication key, so that it is
+/// not skipped as a duplicate of the original.
 pub(super) fn with_delay(message: &Envelope, room: &BareJid, at: Timestamp) -> Envelope {
     let mut message = Envelope { logged: 0, postmark: Default::default(), ..message.clone() };
     if !has_room_delay(&message, room) {

@@ -52,7 +52,8 @@ impl Room {
         self.accept_groupchat(sender, stanza, now)
     }
 
-    /// Handles a groupchat message that the server sends in the name of a user, or of the room itself.
+    /// Handles a groupchat message that the server sends in the name of a user, or of the room itself. Such a *post*
+    /// comes from an admin command or an app's back end, so its sender need not be in the room.
     ///
     /// # Errors
     /// Those of [`Room::handle_groupchat`]; `forbidden` for a user who could not join, `conflict` if the user's nick is
@@ -135,6 +136,7 @@ impl Room {
         self.check_rate_limits(&sender, stanza, now)?;
         let mut message = relayed_message(&sender, stanza)?;
         if message.flags.has(Flags::DELAY) && self.affiliation(&sender.jid.clone().into()) == Affiliation::Owner {
+            // XEP-0045 §7.9: an owner may import the history of a one-to-one chat, with its original times.
             message = with_imported_delay(message, &self.jid);
         }
         self.announce_sender(sender.nick(), &mut effects);

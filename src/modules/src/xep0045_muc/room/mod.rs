@@ -166,7 +166,8 @@ pub(crate) struct Occupant {
     id: String,
     /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.
     is_presence_broadcast: bool,
-    /// Never empty. The session whose presence was broadcast most recently comes last.
+    /// The session whose presence was broadcast most recently comes last. The list is empty only for a stand-in that is
+    /// not in the room: a subscriber, or the absent sender of a post.
     sessions: Vec<OccupantSession>,
 }
 

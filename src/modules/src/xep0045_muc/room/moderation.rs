@@ -152,7 +152,7 @@ impl Room {
     }
 
     /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of
-    /// its corrections.
+    /// its corrections. Returns the changes to store.
     pub(crate) fn apply_retraction(&mut self, original: &Element, tombstones: &[StoredMessage]) -> Vec<Change> {
         for tombstone in tombstones {
             if let Some(message) = tombstone.read(&self.jid, self.archive_ids) {

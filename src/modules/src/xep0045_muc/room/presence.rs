@@ -124,6 +124,7 @@ impl Room {
             effects.send_to(session, message);
         }
         effects.send_to(session, self.subject_for_newcomers());
+        // A client waits for the whole join sequence. With this flag, no part of it is skipped as a duplicate.
         for outgoing in effects.outgoing_stanzas.iter_mut().filter(|it| it.to.contains(session)) {
             Arc::make_mut(&mut outgoing.stanza).flags.set(Flags::JOIN_RESPONSE);
         }
@@ -139,6 +140,7 @@ impl Room {
             Some(subscriber) => subscriber.role,
             None => initial_role(self.affiliation(session), &self.config),
         };
+        // In a large room, a new occupant is announced only on speaking or on becoming a moderator.
         let is_presence_broadcast = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
         let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
             address,
@@ -176,6 +178,7 @@ impl Room {
         let account = request.session.bare_str();
         let is_wrong_password =
             self.config.password().is_some_and(|it| request.options.password.as_deref() != Some(it));
+        // The occupant who has the nick now. It may be the same account, joining from another session.
         let holder = self.occupant_by_nick(request.nick);
         let is_occupant = self.occupant(request.session).is_some();
         let has_own_limit = self.config.occupants_max > 0;
@@ -388,6 +391,8 @@ impl Room {
         occupant.is_presence_broadcast |= role >= Role::Moderator;
         self.put_occupant(occupant.clone());
         effects.records_to_put.push(occupant.to_record_change());
+        // If the new role is hidden, the others get unavailable presence. An occupant who becomes visible needs nothing
+        // extra, because the broadcast below announces it.
         if was_visible {
             self.broadcast_visibility_change(&occupant, was_visible, effects);
         }
@@ -403,6 +408,7 @@ impl Room {
         });
         // The id tells the session which archived message precedes the next one that it receives.
         let mut subject = Envelope { logged: self.newest_archive_id, ..subject };
+        // This copy is only for the joining session, so it may be dropped if that session has ended.
         subject.flags.set(Flags::SESSION_COPY);
         subject
     }

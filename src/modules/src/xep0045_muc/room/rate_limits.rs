@@ -207,6 +207,7 @@ impl RateLimiter {
         if !is_large || !is_room_limited {
             return Ok(());
         }
+        // The cap lets a message of any size pass while the bucket is empty.
         let cost_us = (size_units * COST_MICROS_PER_4_KIB).min(LARGE_MESSAGES_BURST_MICROS);
         let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_MICROS, now);
         if !is_admitted {

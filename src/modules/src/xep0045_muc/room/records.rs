@@ -258,6 +258,7 @@ impl Room {
         if sessions.is_empty() {
             return None;
         }
+        // The record omits the id if it equals the account's JID.
         let account_id = AccountId::new(stored.attribute("account-id").unwrap_or(jid.as_str()));
         Some(Occupant {
             address: self.jid.with_resource(nick).ok()?,

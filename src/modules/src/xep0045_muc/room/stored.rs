@@ -1,4 +1,5 @@
-//! A persistent room in its stored form, for imports.
+//! Works with a room's stored form without loading the room: reads its record, recognises an author's messages by their
+//! occupant id, and builds the store changes for an imported room.
 
 use bytes::Bytes;
 use vesta_engine::account_id::AccountId;

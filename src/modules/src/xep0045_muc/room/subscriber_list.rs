@@ -1,4 +1,6 @@
-//! The list of a room's subscribers, and their nicks and roles.
+//! The list of a room's subscribers, and their nicks and roles. A subscriber (MUC/Sub) takes part without joining, and
+//! chooses *nodes*: the kinds of events that it gets. The room's rules see a subscriber as an occupant without
+//! sessions.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -145,7 +145,8 @@ async fn commit_and_send(
         .iter()
         .any(|it| it.node == Node::Config && matches!(it.stanza.kind, StanzaType::Message(_)));
     if announces_new_config {
-        // The time of the change is stored as a position in the message store.
+        // The time of the change is stored as a message id. A subscriber's login compares it with the newest message
+        // that the subscriber has, to tell whether the change was missed.
         let StoredId(position) = StoredId::first_at_or_after(context.now());
         let value = position.to_string().into();
         effects.store_changes.push(Change::DataPut { key: CONFIG_CHANGED_KEY.into(), value });
@@ -191,6 +192,7 @@ pub(super) async fn apply_effects(
         return Ok(());
     }
     if !removals.is_empty() {
+        // A failure means that the shard has a new leader, which repeats the request.
         let is_committed = context.change_records(removals).await.is_ok();
         if !is_committed {
             return Ok(());

@@ -25,6 +25,7 @@ impl MucService {
             }
         }
         let mut effects = room.apply_groups(current);
+        // A review also removes the users whom the host's address policies no longer admit.
         if room.subscribers.needs_review {
             effects = effects.merge(room.remove_unless(|user| context.hooks.admits(user)));
         }

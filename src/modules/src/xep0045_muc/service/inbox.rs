@@ -1,6 +1,8 @@
 //! Tells the [inbox](crate::xep0430_inbox) when a user begins and ceases to read a room.
 //!
-//! The room stores a read *position* for each of its readers. Messages after that position count as unread.
+//! The room stores a read *position* for each of its readers. Messages after that position count as unread. A *visitor*
+//! here is not the role of XEP-0045, but a past reader who is no member, subscriber or occupant. The room keeps only a
+//! limited number of their positions.
 
 use async_trait::async_trait;
 use vesta_engine::StoreError;

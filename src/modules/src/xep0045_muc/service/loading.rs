@@ -195,6 +195,8 @@ impl MucService {
             return Ok(Some(room));
         }
         let effects = Box::pin(self.refresh_groups(context, &mut room)).await?;
+        // An earlier leader may have stored a message without sending it. The announcement lets subscribers fetch it
+        // from the store.
         if !was_cached {
             context.announce_newest_message(request, room.message_subscribers());
         }
@@ -228,6 +230,7 @@ impl MucService {
         // Load the message store's state first, so that the reads below see every message that an earlier leader has
         // stored.
         context.load_message_store().await?;
+        // A message whose sender got an error may have been written all the same. It must not enter the history.
         context.delete_bounced_messages().await?;
         let store = context.store();
         let jid = &context.account.jid;
@@ -252,6 +255,7 @@ impl MucService {
             return Ok(None);
         }
         if let Some(room) = &room {
+            // An earlier leader may have failed before the newest messages reached every occupant.
             context.send_in_order(request, room.retransmit_in_flight());
         }
         Ok(room)

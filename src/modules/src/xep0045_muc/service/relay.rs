@@ -47,7 +47,8 @@ pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envel
     Decision::Pass(filtered)
 }
 
-/// Whether the user behind `nick` blocks the real sender of a private message, or of a request such as a call.
+/// Whether the user behind `nick` blocks the real sender of a private message, or of a request such as a call. Only
+/// messages and IQs of type `set` are checked.
 pub(super) async fn is_blocked(
     context: &Context<'_>,
     room: &Room,

@@ -50,6 +50,7 @@ impl MucService {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let done = |effects: Effects| Ok((effects, None));
         let reply_with = |result: Element| Ok((Effects::default(), Some(result)));
+        // An admin command sends its request from the service's own address.
         let is_from_service = from.as_str() == room.jid.domain();
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
         match (payload.namespace(), is_set) {
@@ -73,6 +74,8 @@ impl MucService {
             }
             (ns::MODERATION | FASTENING_NAMESPACE, SET) => {
                 let retraction = room.moderate(from, &payload, context.stanza_key())?;
+                // The tombstone names the moderator. The mark is written first, so that an erasure of the moderator's
+                // account always finds this room.
                 context.write(Vec::from_iter(room.moderation_mark(from))).await?;
                 done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
             }
@@ -80,6 +83,7 @@ impl MucService {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
             (ns::MUC_ADMIN, SET) => {
+                // Only an admin command can suppress the invitations to new members.
                 let invites = !is_from_service || invites_new_members(&payload);
                 let query = admin::Query::parse(&payload)?;
                 done(room.apply_changes(from, &query, invites).map_err(|it| it.explain(context))?)

@@ -70,6 +70,8 @@ impl MucService {
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
+                // The author's account id is added only for a local recipient, whose router removes it before a client
+                // sees it. A router of an earlier release would not.
                 let hides_author = |to: &vesta_xmpp::BareJid| {
                     context.all_routers_support(ClusterFeature::AccountIds) && context.routes.is_host(to.domain())
                 };
@@ -80,6 +82,7 @@ impl MucService {
                 outcome.and_then(|(effects, result)| with_iq_result(effects, from, stanza, result.as_ref()))
             }
             (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, nick, stanza),
+            // A result or an error that is addressed to the room itself is ignored.
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
         // The occupant to whom a private message or an IQ is relayed may block the sender.
@@ -197,6 +200,7 @@ async fn handle_presence(
             let nick = room.occupant(from).ok_or(Condition::JidMalformed)?.nick().to_owned();
             room.change_presence(from, &nick, &presence?, now)
         }
+        // `MAYBE_APPLIED` marks a retransmission that an earlier shard leader may have handled in part.
         (PresenceType::Unavailable, Some(nick))
             if stanza.flags.has(Flags::MAYBE_APPLIED) && room.occupant(from).is_none() =>
         {
@@ -208,7 +212,8 @@ async fn handle_presence(
         (PresenceType::Probe, None) => {
             let mut effects = Effects::default();
             room.send_avatar_hash(from, &mut effects);
-            // A router asks on behalf of an occupant that may lack messages.
+            // A router flags the probe that it sends for an occupant who may have missed messages. The newest message
+            // reveals the gap, which is then filled from the archive.
             if stanza.flags.has(Flags::MAYBE_APPLIED) {
                 room.send_newest_message(from, &mut effects);
             }

@@ -1,5 +1,5 @@
 //! The stored form of an account's ended subscriptions to one room. The key ends in the account's JID, so the value is
-//! a grant.
+//! a *grant*: the store finds it by account, and it ends with the account.
 //!
 //! A subscription can end while its subscriber is offline. The room then keeps the *period* that the subscription
 //! covered, so that the subscriber can still get the messages of that time.

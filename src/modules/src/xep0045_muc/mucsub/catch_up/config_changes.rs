@@ -1,7 +1,10 @@
 //! Tells a subscriber at login that a room's configuration has changed, such as its title.
 //!
-//! The configuration is state, so one status 104 stands for all missed changes. A subscriber who was online may get it
-//! a second time.
+//! One notice with status code 104 ("configuration changed") stands for all missed changes, because the client then
+//! reads the current configuration. A subscriber who was online may get the notice a second time.
+//!
+//! A room stores the time of its last change as a message id. That id is compared with the account's *position* in the
+//! room: the id of the newest message that the account has from it.
 
 use futures_util::future::try_join_all;
 use vesta_engine::Session;

@@ -1,4 +1,8 @@
 //! Delivers one room's stored messages to one session, a page at a time.
+//!
+//! The *backlog* is the messages after the session's cursor. At a login, it is cut to the newest `backlog_max`
+//! messages. A *period* is the range of messages that an ended subscription covered. The account's periods are
+//! delivered first, and then the messages of its current subscription.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};

@@ -2,8 +2,10 @@
 //! session's feed has a gap.
 //!
 //! This one mechanism covers logins, dead leaders and full queues, so a room's new leader announces only its newest id.
-//! The high-water marks that a client has confirmed become the account's stored positions, so offline delivery needs no
-//! write per message.
+//!
+//! A session's *feed* is the messages that its subscribed rooms send it, and its *high-water marks* are the newest ids
+//! that it has from each room. The marks that a client has confirmed become the account's stored *positions*, from
+//! which the next login continues. Offline delivery therefore needs no write per message.
 //!
 //! | file | subject |
 //! |---|---|
@@ -210,6 +212,7 @@ impl FeedReader for CatchUp {
         let mut state = take_state(context);
         let progress = self.progress(&mut state, session);
         let outcome = progress.fill_gap(context, session, stanza).await;
+        // The gap is still open, so the timer checks all of the session's rooms again.
         if outcome.is_err() {
             progress.scan = Scan::Due;
         }
@@ -273,6 +276,7 @@ impl Hook<SessionActivity> for CatchUp {
         let mut state = take_state(context);
         self.check_inherited(&mut state, &event.session);
         let outcome = match event.activity {
+            // A detached session may never be resumed, so its progress is stored now.
             Activity::Detached => self.save(context, &state, &event.session).await,
             _ => Ok(()),
         };

@@ -1,4 +1,9 @@
-//! Tracks which rooms one session is behind in. A new leader rebuilds this from the session's high-water marks.
+//! Tracks which subscribed rooms one session is behind in, and delivers their missed messages in steps.
+//!
+//! Each room has a cursor, and is *pending* while its store may have messages after that cursor. The state is only in
+//! memory. A new leader rebuilds it from the session's high-water marks (`FeedMarks`): for each room, the newest id
+//! that was queued for the session, and the newest that its client has confirmed. A room without a mark starts at the
+//! account's stored *position*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -138,7 +143,8 @@ impl Progress {
             return Ok(false);
         };
         let id = StoredId(stanza.stored_id());
-        // The session needs all messages up to this id before it may get the stanza.
+        // The session needs all messages up to this id before it may get the stanza. An announcement only names the
+        // room's newest id, so that message must come from the store too.
         let needed = if is_announcement(stanza) { id } else { previous_id(stanza) };
         let known = match self.known_id(&marks, &room) {
             Some(known) if known >= id => return Ok(false),
@@ -152,6 +158,8 @@ impl Progress {
                 None => return Ok(true),
             },
         };
+        // The room becomes pending if there is a gap, or if the session's queue is full. With a full queue, a later
+        // step delivers the messages, including this stanza.
         if known < needed || !context.has_capacity(session.key) {
             self.cursors.insert(room.clone(), Cursor::continuing(known));
             self.pending_rooms.insert(room.clone());

@@ -1,4 +1,5 @@
-//! Ended subscriptions, whose accounts still get the messages up to the end, and the reason for it.
+//! Keeps track of ended subscriptions, so that a former subscriber who was offline still gets the messages up to the
+//! end, and the notice that says why the subscription has ended.
 //!
 //! A [`Period`] is the range of a room's messages that an ended subscription covered. The write that ends a
 //! subscription adds its period to a grant in the room. The period stays until the account reports that a client has
@@ -40,7 +41,8 @@ const RECEIVED_SIGNAL: &str = "mucsub-received";
 /// The most periods per account and room. A further one replaces the oldest.
 const PERIODS_MAX: usize = 16;
 
-/// When a room's periods must be pruned: once none is left, or the first expires.
+/// The number of a room's periods, and the earliest time at which one expires. The room is pruned when the count
+/// reaches 0, or after that time.
 struct Summary {
     count: usize,
     first_expiry: Timestamp,

@@ -2,6 +2,9 @@
 //!
 //! They are items of a collection, so that no archive query, search or later room of the same name sees them. The
 //! secret of the room's occupant ids stays with them, so that an erasure finds an author's messages.
+//!
+//! A *period* is the range of messages that an ended subscription covered. A *mark* is a value in the room's data which
+//! names an author, so that the erasure of that account finds the room.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

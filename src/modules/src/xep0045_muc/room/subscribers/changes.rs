@@ -70,6 +70,7 @@ impl Room {
             // The shorter retention applies. 0 means that there is no limit.
             let retention_days =
                 [self.config.retention_days, self.domain_retention_days].into_iter().filter(|days| *days > 0).min();
+            // The room has no clock, so `ended_at` is a placeholder. `mucsub::ended::record` sets the real time.
             let period = Period { since, until, nodes, subscribed_at, ended_at: subscribed_at, retention_days, notice };
             effects.ended_subscriptions.push((account.clone(), period));
         }
@@ -130,7 +131,8 @@ impl Room {
         subscription: Subscription,
         effects: &mut Effects,
     ) {
-        // If the new address has another affiliation, the room's groups may still list the old one.
+        // The room's groups may still list the old address, which gives the new one another affiliation. The
+        // subscription then remembers the old address, so that its review waits until the rename is complete.
         let former_address = (self.affiliation(new) != subscription.affiliation).then(|| old.clone());
         self.subscribers.needs_review |= former_address.is_some();
         let subscription =

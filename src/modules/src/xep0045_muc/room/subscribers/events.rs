@@ -1,4 +1,5 @@
-//! Selects the subscribers who receive each of a room's events.
+//! Selects the subscribers who receive each of a room's events. A subscriber chooses *nodes*, which are kinds of
+//! events. An event that can reveal a real JID is sent in two variants, one for each `Audience`.
 
 use std::sync::Arc;
 
@@ -83,6 +84,7 @@ impl Room {
         if changes_affiliation {
             self.notify_by_audience(Node::Affiliations, presence, effects);
         }
+        // A change of affiliation is an event of the presence node only if it also removes the occupant.
         if !changes_affiliation || update.is_unavailable {
             self.notify_by_audience(Node::Presence, presence, effects);
         }

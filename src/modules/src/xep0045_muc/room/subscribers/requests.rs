@@ -26,6 +26,7 @@ impl Room {
         now: Timestamp,
     ) -> Result<Subscription, StanzaError> {
         let Request { requester, account, .. } = request;
+        // An admin command sends its request from the service's own address, and has no rate limit.
         let is_from_service = requester.as_str() == self.jid.domain();
         if request.is_own() {
             self.rate_limiter.check_presence(account, now)?;
@@ -49,6 +50,7 @@ impl Room {
             // A subscriber who did not get messages so far gets only those from now on.
             let had_messages = existing.nodes.contains(Node::Messages);
             let since = if had_messages { existing.since } else { StoredId(self.newest_archive_id) };
+            // A user who changes their own subscription has accepted it, so it no longer counts as a moderator's.
             let added_by = if request.is_own() { None } else { existing.added_by.clone() };
             return Ok(Subscription { nick, nodes, since, added_by, ..existing.clone() });
         }
@@ -74,6 +76,7 @@ impl Room {
         let Request { requester, account, .. } = request;
         let is_new = self.subscribers.get(account).is_none();
         let affiliation = self.affiliation(account);
+        // Existing subscribers and occupants were admitted already, and an admin command needs no password.
         let needs_password = is_new && !is_from_service && self.occupant(requester).is_none();
         let is_wrong_password = needs_password && self.config.password().is_some_and(|it| request.password != Some(it));
         let lacks_membership = self.config.is_members_only && affiliation < Affiliation::Member;
