@@ -101,8 +101,8 @@ impl Router {
         self.shard_count() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shard_count())).is_some()
     }
 
-    /// For each shard that this router leads, by number: the entities of these services that have records, with how
-    /// many.
+    /// For each shard that this router leads: its number, and the address and record count of each entity that has
+    /// records, such as a room with occupants. `services` lists the domains whose entities are wanted.
     pub fn record_counts(&self, services: &[String]) -> Vec<(u32, Vec<(String, u64)>)> {
         let mut shards = Vec::new();
         for leader in self.active_shard_leaders() {

@@ -271,6 +271,7 @@ impl Configuration for RouterConfiguration {
         if effective != *applied.effective {
             self.switch_settings(&applied.effective, &effective)?;
         }
+        // A logo from the configuration file takes precedence over one that was uploaded at run time.
         if effective.account_pages.logo.is_none() {
             *self.logo.lock() = vesta_admin::account::Logo::from_settings(entries);
         }

@@ -194,6 +194,8 @@ impl Node {
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = self.engine_builder.build_initial(&self.settings)?;
         let raft = router::open_raft(&config)?;
+        // If this router has used a database before, an empty one is probably being restored. The router then waits
+        // instead of creating the tables.
         let expects_schema = has_used_a_database(&raft)?;
         let store =
             self.report_opening(router::open_postgres(&self.settings, &self.data_directory, expects_schema)).await?;
@@ -257,6 +259,7 @@ impl Node {
         }
         let raft = running_router.raft.clone();
         running_router.router.spawn(async move {
+            // Returns only if this router's Raft data turns out to be rolled back. The next start then deletes it.
             record_rollback(&raft).await;
             tracing::warn!("{}; restarting", JoinError::RolledBack);
             crate::signals::restart_unless_stopping();
@@ -547,6 +550,7 @@ impl Node {
             running_router.raft.stop().await;
             running_router.store.close().await;
         }
+        // A process without a router has not cancelled the token above.
         self.stop_token.cancel();
         self.tasks.close();
         self.tasks.wait().await;

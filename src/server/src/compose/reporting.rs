@@ -1,5 +1,5 @@
 //! Sends a connection manager's periodic status report to the routers, and applies the settings, bans and commands that
-//! they return.
+//! they return. Each router's answer is a `Directive`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -84,6 +84,8 @@ impl Reporter {
             if let Some(directive) = with_settings {
                 self.receive_settings(directive, &mut received).await;
             }
+            // `answers` is `None` if all linked routers are too old to take reports. No settings will come then, so the
+            // manager must not wait for them.
             if with_settings.is_some() || answers.is_none() {
                 self.settings_received.cancel();
             }
@@ -169,6 +171,7 @@ impl Reporter {
             is_draining: self.metrics.draining.get() != 0,
             rebalancing: self.rebalancer.state().map(str::to_owned),
             load_report: serde_json::json!(self.rebalancer.report(self.health.is_ready())),
+            // In a single process, the router reports the process's details and warnings, so they are left out here.
             process: match self.engines.roles {
                 Roles::All => Process::default(),
                 _ => Process::current(vesta_admin::types::Time(self.started_at)),
@@ -195,6 +198,7 @@ impl Reporter {
         let is_start_up = before.is_none();
         let is_new = |entry: &Entry| before.is_none_or(|before| !before.contains(entry));
         for entry in entries.iter().filter(|entry| entry.key == BAN_KEY && is_new(entry)) {
+            // A ban's scope is the banned network, and its value is its end in milliseconds since 1970.
             let ends_at = entry.value.parse::<u64>().unwrap_or(0);
             let remaining = Duration::from_millis(ends_at.saturating_sub(now()));
             // At start-up, a ban that ended long ago must not lift a newer automatic one.
@@ -251,6 +255,7 @@ impl MetricHistory {
 /// The counters that rates are computed from.
 #[derive(Default)]
 struct MetricTotals {
+    /// In milliseconds since 1970.
     read_at: u64,
     messages: f64,
     logins: f64,

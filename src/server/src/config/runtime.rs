@@ -29,7 +29,7 @@ const GLOBAL_KEYS: [&str; 8] = [
     "authentication.scram_iterations",
     "telemetry.log",
 ];
-/// Further such keys, for which an empty value means the default.
+/// Further keys that can change at run time only globally. For these, an empty value means the default.
 pub(super) const OPTIONAL_GLOBAL_KEYS: [&str; 12] = [
     "account_pages.name",
     "account_pages.reset_link_lifetime",

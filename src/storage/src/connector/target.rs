@@ -59,6 +59,7 @@ impl HostList {
     /// `password` takes precedence over a password in the URL.
     pub fn parse(text: &str, password: Option<&str>) -> Result<Self, OpenError> {
         let (mut url, authority) = parse_url(text.strip_prefix("jdbc:").unwrap_or(text))?;
+        // An unescaped `/` in a password ends the authority early, so parts of the password would be taken for hosts.
         if authority.contains(',') && url.path().contains('@') {
             return Err(invalid("it has an @ after its hosts (in a password, write / as %2F)"));
         }
@@ -269,6 +270,8 @@ impl Parameters {
         for (name, value) in url.query_pairs().into_owned() {
             let name = canonical_name(name, is_jdbc);
             match (name.as_str(), value.as_str()) {
+                // Other ways to ask for TLS, which an explicit `sslmode` overrides. JDBC's driver then also verifies
+                // the certificate.
                 ("ssl", "true") | ("requiressl", "1") => {
                     own.entry("sslmode".into()).or_insert(if is_jdbc { "verify-full" } else { "require" }.into());
                 }
@@ -355,6 +358,7 @@ impl Parameters {
                 Ok(_) => Ok((mode, Trust::File(file.into()))),
                 Err(error) => Err(OpenError::Refused(format!("TLS error: cannot read sslrootcert {file}: {error}"))),
             },
+            // As in libpq, `require` verifies the certificate's chain if the CA file exists.
             (Require, Some(file)) if Path::new(file).exists() => Ok((VerifyCa, Trust::File(file.into()))),
             _ => Ok((mode, Trust::Anyone)),
         }

@@ -45,7 +45,9 @@ impl Transport {
         };
         let is_unauthorized = has_code(INVALID_AUTHORIZATION);
         match (self, mode) {
+            // The tunnel accepts certificates that sqlx refuses and libpq does not, such as those of X.509 version 1.
             (Self::Direct, _) if is_tls_error => Some(Self::Tunnel),
+            // As in libpq, `prefer` falls back to plaintext, and `allow` to TLS.
             (Self::Direct | Self::Tunnel, PgSslMode::Prefer) if is_tls_error || is_unauthorized => {
                 Some(Self::Plaintext)
             }

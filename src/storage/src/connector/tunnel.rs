@@ -152,6 +152,7 @@ async fn connect(target: Arc<Target>, startup: &[u8]) -> Result<TlsStream<TcpStr
     let name = match ServerName::try_from(target.tls.server_name.clone()) {
         Ok(name) => name,
         Err(error) if target.tls.checks_name => return Err(unusable(format!("cannot verify the host: {error}"))),
+        // rustls needs a valid server name. The name is not verified here, so the IP address can stand in.
         Err(_) => socket.peer_addr()?.ip().into(),
     };
     let config = tokio::task::spawn_blocking(move || target.tls.load()).await.map_err(io::Error::other)?;

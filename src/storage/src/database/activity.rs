@@ -1,4 +1,7 @@
 //! Detects other Vesta processes, before a command replaces data that they may have cached.
+//!
+//! It looks for their *backends*, the PostgreSQL processes that serve their connections. Behind a pooler that shares
+//! backends, it instead watches the *progress rows*, which each running router keeps raising.
 
 use std::time::Duration;
 

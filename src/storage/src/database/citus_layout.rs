@@ -1,5 +1,9 @@
 //! Notices that Citus has distributed the archive, which may happen while this process runs, and then follows its
 //! workers.
+//!
+//! Citus is a PostgreSQL extension that spreads a table over several servers, the *workers*. Vesta's URL names their
+//! *coordinator*. A *claim* lets a shard's leader write an account's messages directly to its worker (see
+//! `citus_locations`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +20,8 @@ use super::citus_workers::{WorkerId, Workers};
 use super::{Database, PostgresOptions, Readiness};
 use crate::fault::DatabaseFault;
 
-/// A rejected statement causes a check at once. The periodic check covers statements that Citus accepts but runs
-/// slowly.
+/// How often the layout is checked. A statement that Citus rejects causes a check at once, so the periodic check is for
+/// statements that Citus accepts but runs slowly.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval if the database has the extension.
 const CITUS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
@@ -36,7 +40,8 @@ pub(crate) struct ArchiveLayout {
     has_extension: AtomicBool,
     /// Never cleared, because the routers are stopped before a distribution is undone.
     is_distributed: AtomicBool,
-    /// Whether `archive_allows_claims()` has returned true. Other routers may know that earlier.
+    /// Whether the SQL function `archive_allows_claims()` has returned true, so that routers may write to workers
+    /// directly. Other routers may learn that before this one does.
     pub(crate) allows_claims: AtomicBool,
     pub(crate) workers: Workers,
     pub(crate) locations: Mutex<LocationCache>,

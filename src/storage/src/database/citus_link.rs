@@ -1,4 +1,5 @@
-//! The direct connections to one worker. They use the coordinator's role, password, database name and TLS settings.
+//! The direct connections to one Citus worker, which bypass the coordinator. They use the coordinator's role, password,
+//! database name and TLS settings.
 
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};

@@ -1,5 +1,5 @@
-//! Caches where accounts' messages are stored. Another router may delete, re-create or rename an account at any time,
-//! so each read or write confirms its entry in the worker's `message_claims`.
+//! Caches on which Citus worker each account's messages are stored. Another router may delete, re-create or rename an
+//! account at any time, so each read or write confirms its entry in the worker's table `message_claims`.
 
 use std::collections::HashMap;
 
@@ -14,11 +14,11 @@ const ACCOUNTS_MAX: usize = 500_000;
 /// Where one account's messages are stored.
 #[derive(Clone, Copy)]
 pub(crate) struct Location {
-    /// The account's `logs.number`.
+    /// The number of the account's message store (`logs.number`), which the archive's rows have as their `owner`.
     pub(crate) owner: i64,
-    /// Its `logs.oldest_id`.
+    /// A lower bound of the store's message ids (`logs.oldest_id`), which pruning uses.
     pub(crate) oldest_id: i64,
-    /// 0 while the archive is not distributed.
+    /// The Citus shard that has the store. 0 while the archive is not distributed.
     pub(crate) citus_shard: i64,
     pub(crate) worker: WorkerId,
     pub(crate) claim: Option<Claim>,

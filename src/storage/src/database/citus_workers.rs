@@ -1,4 +1,5 @@
-//! Each worker's state: its link, and a limit on the reads that reach it through the coordinator.
+//! Tracks each Citus worker: its *link* (a pool of direct connections), and its recent failures. Without a link, reads
+//! reach the worker through the coordinator, and their number is limited.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

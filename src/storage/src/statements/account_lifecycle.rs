@@ -73,8 +73,10 @@ pub(crate) struct NewAccount<'a> {
 #[derive(Default)]
 pub(crate) struct AccountChanges<'a> {
     pub(crate) removed: Vec<&'a BareJid>,
-    /// Those of `removed` whose removal is recorded as pending.
+    /// Those of `removed` whose removal is recorded as pending. The record stays until the rights that others have
+    /// granted to the account are revoked.
     pub(crate) begun_removals: Vec<&'a BareJid>,
+    /// The accounts whose record of a pending removal is deleted.
     pub(crate) finished_removals: Vec<&'a BareJid>,
     pub(crate) created: Vec<NewAccount<'a>>,
     pub(crate) credentials: Vec<(&'a BareJid, &'a Credentials)>,

@@ -11,6 +11,7 @@ use super::random_step::{VERSION_STEP_MAX, random_step};
 use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 
+/// Raises the credential generation of the account `$1` by the random step `$2`.
 pub(crate) const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
 pub(crate) const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
@@ -42,7 +43,7 @@ pub(crate) async fn increment_generation(
 }
 
 /// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are
-/// deleted with `$1`.
+/// deleted with `$1`. The last statement blocks logins for now, because bans and blocks may still have the old address.
 const MOVE_STATEMENTS: [&str; 13] = [
     "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
     "UPDATE credentials SET account = $2 WHERE account = $1",
@@ -59,7 +60,8 @@ const MOVE_STATEMENTS: [&str; 13] = [
     "INSERT INTO pending_renames (old_name, account, blocks_login) VALUES ($1, $2, TRUE)",
 ];
 
-/// Implements [`Store::begin_rename`](vesta_engine::Store::begin_rename) within the connection's transaction.
+/// Implements [`Store::begin_rename`](vesta_engine::Store::begin_rename) within the connection's transaction. Returns
+/// `false` if the account is missing or still being renamed, or the new name is taken.
 pub(crate) async fn move_account(
     connection: &mut Connection,
     old: &BareJid,
@@ -74,7 +76,8 @@ pub(crate) async fn move_account(
         connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &[old_name]).await?;
     }
     // Copy the account's row, unless the new name is taken or being removed, or the account is already being renamed.
-    // The generation rises to at least that of a new account, so that earlier logins under either name end.
+    // The generation rises to at least that of a new account, so that earlier logins under either name end. `$3` is
+    // that generation, and `$4` is a random step.
     let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
                SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
                FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
@@ -94,7 +97,8 @@ pub(crate) async fn move_account(
     Ok(true)
 }
 
-/// Implements [`Store::move_messages`](vesta_engine::Store::move_messages) within the connection's transaction.
+/// Implements [`Store::move_messages`](vesta_engine::Store::move_messages) within the connection's transaction. Returns
+/// `false` if `old` is missing or `new` exists.
 pub(crate) async fn move_messages(
     connection: &mut Connection,
     old: &BareJid,
@@ -108,6 +112,7 @@ pub(crate) async fn move_messages(
         return Ok(false);
     }
     connection.execute("UPDATE logs SET account = $2 WHERE account = $1", &names).await?;
+    // `old` goes on existing, so it needs a new, empty message store.
     state::create_stores(connection, &[old], workers).await?;
     Ok(true)
 }

@@ -21,7 +21,8 @@ pub struct Entry {
     pub mentioned_accounts: Option<String>,
 }
 
-/// The largest step between an entry's id and its lower bound.
+/// The largest random amount by which an entry's id exceeds the previous id or the time in microseconds, whichever is
+/// greater.
 const ID_STEP_MAX: u32 = 1_000;
 
 /// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats
@@ -49,7 +50,8 @@ const APPEND_ON_POSTGRES: &str = append!(
     ", CASE WHEN has_sequence_privilege('audit_log_id_seq', 'UPDATE') THEN setval('audit_log_id_seq', id) END"
 );
 
-/// The statement that appends an entry, with a new random step for its id.
+/// The statement that appends an entry, with a new random step for its id. `at` is in milliseconds since 1970, and
+/// `via` names the interface through which the command was run.
 pub(crate) fn append_statement<'a>(
     is_postgres: bool,
     at: u64,

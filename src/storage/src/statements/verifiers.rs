@@ -13,8 +13,9 @@ use crate::database::reads::{BatchedRead, batched_read_statement};
 use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
 
-/// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider
-/// has taken over, whose verifiers release 0.1.1 did not delete: see
+/// Selects an account's SCRAM verifier for the hash function in `rows.argument`. Skips locked accounts, and those whose
+/// unfinished rename blocks logins. Also skips accounts that an external identity provider has taken over, whose
+/// verifiers release 0.1.1 did not delete: see
 /// [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:`
 /// keys are read as one index range: `|| ''` prevents a lookup per key.
 pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {

@@ -1,4 +1,8 @@
-//! The SQL of the audit log. Each statement that writes does a bounded amount of work.
+//! The SQL of the audit log: lists and searches its entries, appends and expires them, and rewrites those about an
+//! erased account. The column `subjects` lists the accounts that an entry mentions.
+//!
+//! A search reads one index, and examines a *window* of at most `WINDOW_ENTRIES` entries per statement. Each statement
+//! that writes does a bounded amount of work.
 
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -17,9 +21,10 @@ use crate::statements::audit::append_statement;
 const BATCH_SIZE: u64 = 500;
 /// The number of entries that one statement searches.
 const WINDOW_ENTRIES: u64 = 10_000;
-/// A period that ends after this time, in the year 2109, counts as open.
+/// A period that ends after this time in milliseconds, in the year 2109, counts as open.
 const OPEN_END: u64 = 1 << 42;
 
+/// Sets `subjects` where it is missing. On PostgreSQL, `$1` is the array of the input column `entry`.
 static RECORD_SUBJECTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(
         &[("entry", ColumnType::Integer), ("found", ColumnType::Text)],
@@ -357,6 +362,7 @@ impl SqlStore {
         let row = loop {
             let statement = append_statement(is_postgres, at, via, entry)?;
             match self.reader.ready_database()?.fetch_optional_row(statement.sql, &statement.values).await {
+                // A duplicate id is reported as `Broken`. The next attempt draws another id.
                 Err(DatabaseFault::Broken(_)) if attempts < APPEND_ATTEMPTS_MAX => attempts += 1,
                 outcome => break outcome?,
             }

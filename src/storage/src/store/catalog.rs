@@ -1,4 +1,8 @@
 //! Reads and fills the [catalogs](vesta_engine::catalog) of rooms and nodes.
+//!
+//! A catalog lists the owners of one `key` in one `domain`, sorted and searchable. An entry whose `change_id` is not 0
+//! is *stale*: it is new, or its value has changed. `stale_values` reads those values, the caller computes their
+//! entries, and `fill` stores them.
 
 use std::array;
 use std::cmp::Reverse;
@@ -111,6 +115,7 @@ static FILL: LazyLock<BulkStatement> = LazyLock::new(|| {
 
 /// The number of entries in a catalog, including new entries that are not filled yet.
 pub(super) async fn size(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
+    // `catalog_sizes` counts the filled entries. A new entry is stale and has no name yet.
     let sql = "SELECT COUNT(*) - COUNT(name) + \
                (SELECT CAST(COALESCE(SUM(entries), 0) AS BIGINT) FROM catalog_sizes WHERE domain = $1 AND key = $2) AS size \
                FROM catalog_entries WHERE domain = $1 AND key = $2 AND change_id <> 0";

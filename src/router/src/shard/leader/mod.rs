@@ -241,9 +241,11 @@ impl ShardLeader {
     /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot
     /// propose, and their writes are fenced.
     pub async fn end_leadership(self: &Arc<Self>) {
+        // Read first, because the answer depends on the phase, which changes below.
         let may_be_deposed = self.may_be_deposed();
         let is_transfer = self.lifecycle.is_transferring.load(Ordering::Relaxed);
         if is_transfer {
+            // Sessions that no manager has announced yet must be restored, so that the hand-over includes them.
             self.failover.restore_inherited_sessions();
         }
         self.leave_rooms_for_older_leader();
@@ -253,6 +255,8 @@ impl ShardLeader {
         self.spawn_hand_over(snapshots);
         for mut orphaned in all_orphaned {
             if may_be_deposed {
+                // Another leader may have delivered newer messages already. The messages that exist only here would
+                // arrive out of order, so they are bounced.
                 self.failover.extract_reordered_messages(&mut orphaned);
             }
             self.forward_unsent(orphaned.key, orphaned.stanzas);

@@ -1,4 +1,5 @@
-//! Continues flushes of offline messages after a leader change, a database outage or a resumption.
+//! Continues flushes of offline messages after a leader change, a database outage or a resumption. A *flush* sends an
+//! account's stored offline messages to its sessions, one page at a time.
 //!
 //! A new leader asks the store which available accounts still have offline messages. Sessions skip duplicates, because
 //! managers remember at least one page of them.
@@ -128,7 +129,8 @@ impl ShardLeader {
         let mut remaining = recipients.to_vec();
         let Err(error) = self.try_find_offline_messages(&mut remaining, ACCOUNTS_PER_QUERY).await else { return };
         tracing::warn!(shard = %self.shard, %error, "offline message lookup failed; retrying");
-        // If only one Citus worker is down, lookups of single accounts succeed on the other workers.
+        // If the database as a whole answers, only one Citus worker may be down. One round of single lookups then
+        // serves the accounts on the other workers. Later rounds use full batches again.
         let mut accounts_per_query = if self.router.store.is_away() { ACCOUNTS_PER_QUERY } else { 1 };
         while self.try_find_offline_messages(&mut remaining, accounts_per_query).await.is_err() {
             accounts_per_query = ACCOUNTS_PER_QUERY;

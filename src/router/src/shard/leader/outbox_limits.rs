@@ -1,5 +1,10 @@
 //! Slows and refuses the senders of stanzas that fill a session's outbox, and limits an account's outboxes together
 //! (P7).
+//!
+//! An *outbox* holds the stanzas that a session has not confirmed yet. While a session reads too slowly, the acks to
+//! its senders are delayed. When its outbox is nearly full, further stanzas are refused. Room traffic and messages that
+//! can be stored are exempt, because they wait elsewhere: in the session's *backlog* (see `catch_up`) or in the message
+//! store.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,6 +71,7 @@ impl ShardLeader {
         }
         let Some(sender) = stanza.from.as_ref() else { return Ok(()) };
         let engine = self.router.engine();
+        // The key under which this sender's share of an outbox is counted.
         let party = engine.routes().sender_quota_key(sender);
         // A response cannot be bounced, so it is dropped only as part of a flood.
         let is_request = stanza.kind.may_be_answered();

@@ -180,6 +180,7 @@ impl ClockPorts for ShardPorts<'_> {
 #[async_trait]
 impl SessionPorts for ShardPorts<'_> {
     fn sessions(&self, account: &BareJid) -> Sessions {
+        // A draining shard reports every account as offline, so that the engine stores its messages.
         if self.leader.drain.hides_sessions() {
             return Sessions::default();
         }
@@ -275,6 +276,7 @@ impl RoutingPorts for ShardPorts<'_> {
         if self.has_newer_leader.load(Ordering::Relaxed) {
             return;
         }
+        // The bounce of a message that an administration command has submitted goes to that command, and is not routed.
         if self.guard.capture_bounce(&stanza, stanza.to.as_slice()) {
             return;
         }
@@ -336,6 +338,7 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn fan_out_to_domain(&self, stanza: &Envelope, domain: &str, except: &[Jid]) -> bool {
         let Ok(domain) = Jid::parse(domain) else { return false };
+        // Older routers need a list of the recipients. `false` tells the caller that nothing was sent.
         if self.has_routers_before_version_7() {
             return false;
         }
@@ -400,6 +403,7 @@ impl RoutingPorts for ShardPorts<'_> {
         let leadership_ended = &self.leader.state.leadership_ended;
         match leadership_ended.run_until_cancelled(self.leader.router.run_account_command(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
+            // The request had no result payload, or the entity does not exist, which is no error here.
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
                 tracing::warn!(%entity, %error, "an internal request to an entity failed; will retry");

@@ -1,4 +1,6 @@
-//! The shard leader's handlers for account events.
+//! The shard leader's handlers for account events. `process_event` takes one event from an account's queue and calls
+//! the engine or proposes a Raft command. Most events carry an ack guard: `mark_done` lets the sender's frame be acked,
+//! and dropping the guard without it makes the sender retransmit the frame.
 //!
 //! Retransmitted presence for a room is a special case. The room responds to every copy, because it keeps no record of
 //! its responses that a duplicate could wait on. A copy that a newer presence has superseded is skipped, and the newer
@@ -239,10 +241,12 @@ async fn process_outbound(
     guard: AckGuard,
 ) {
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
-    // The stanza was queued while the database was being restored.
+    // The session dates from before a rollback of the database, and is about to be ended. Its stanza is not processed.
     if leader.failover.is_invalidated(key) {
         return;
     }
+    // Commit the session's deferred changes before this write. Otherwise its frame could be retransmitted to a new
+    // leader, which would repeat the write over a newer one.
     if leader.is_write_behind_change(key, &stanza) {
         let is_committed = Box::pin(leader.commit_changes()).await;
         if !is_committed {
@@ -270,20 +274,28 @@ async fn process_outbound(
 /// Handles a stanza addressed to the account. Before the engine sees it, the stanza may be deferred, dropped as a
 /// duplicate, or refused because its recipient is behind.
 async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, routed: RoutedStanza) {
+    // This "account" is the outbound queue for another server or a component.
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
         return leader.as_federation_leadership().send(&account.jid, routed);
     }
     let RoutedStanza { stanza, ingress, guard } = routed;
+    // A partitioned leader has delayed this message, and newer ones may have overtaken it. It is too late to deliver
+    // it.
     if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.mark_done();
     }
+    // This may be a kick from a room whose join is not committed yet. Commit the join first, or a new leader would
+    // repeat it and so undo the kick.
     if stanza.to.as_ref().is_some_and(|to| leader.ends_uncommitted_presence(to, &stanza)) {
         let is_committed = Box::pin(leader.commit_changes()).await;
         if !is_committed {
             return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
         }
     }
+    // A new leader may still lack the account's latest presence, so it answers a copy of the probe later.
+    // `MAYBE_APPLIED` marks that copy as possibly stale: the engine then does not answer it with `unsubscribed`, which
+    // would cancel a subscription request that the sender has made meanwhile.
     if leader.is_early_probe(&account.jid, &stanza) {
         let probe = Envelope { flags: stanza.flags | Flags::MAYBE_APPLIED, ..Arc::unwrap_or_clone(stanza) };
         leader.retry(&account.jid, AccountEvent::Inbound(RoutedStanza::untracked(Arc::new(probe))));
@@ -312,6 +324,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         ports.finish();
         return leader.router.fail_stanza(RoutedStanza { stanza, ingress, guard }, &error);
     }
+    // The recipient's session may have missed earlier messages of this room. Those must be delivered first.
     if leader.needs_gap_check(&stanza)
         && let Err(error) = Box::pin(leader.fill_gap(account, &stanza, &ports)).await
     {
@@ -326,8 +339,9 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     if !is_leading {
         return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
-    // The engine deduplicates the stanzas that it has stored or queued. A command that repeats a bounced message must
-    // see it bounce again.
+    // Record the stanza as handled, with two exceptions. The engine itself deduplicates a stanza that it has stored or
+    // queued. And if an administration command's message has bounced, a repetition must not be dropped as a duplicate,
+    // because the command would then report success.
     if let Some((dedup_key, sequence)) = dedup_id
         && !is_stored
         && !guard.has_captured_bounce()
@@ -413,6 +427,8 @@ async fn process_bind(
                 leader.handle_departed_session(replaced_session, None);
             }
             leader.router.metrics.sessions_bound.inc();
+            // Each feature that the client has enabled within its bind request is recorded as a slot with an empty
+            // value.
             for flag in details.inline_feature_slots {
                 let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
                 if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {
@@ -424,6 +440,7 @@ async fn process_bind(
             let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());
             Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
         }
+        // The shard is draining and binds nothing. The manager asks again, as after a failed proposal.
         Ok(Outcome::Unknown) => Ok(None),
         Ok(_) => Err(refused(Condition::ResourceConstraint, vesta_common::logins::SESSION_LIMIT_TEXT)),
         Err(OutcomeUnknown) => Ok(None),
@@ -539,14 +556,15 @@ async fn reroute_undelivered(
     session: &Arc<Session>,
     undelivered: Vec<UnconfirmedStanza>,
 ) {
-    // Finds the indexes in `undelivered` of the messages that have been retracted or deleted meanwhile.
-    let messages = undelivered
+    // Finds the messages that have been retracted or deleted meanwhile. `find_withdrawn` returns positions in
+    // `candidates`, and `indexes` maps those back to indexes in `undelivered`.
+    let indexed_candidates = undelivered
         .iter()
         .map(|it| it.stanza.clone())
         .enumerate()
         .filter(|(_, it)| it.kind != StanzaType::Message(MessageType::Groupchat));
-    let (indexes, messages): (Vec<_>, Vec<_>) = messages.unzip();
-    let withdrawn_positions = leader.find_withdrawn(account, &messages).await;
+    let (indexes, candidates): (Vec<_>, Vec<_>) = indexed_candidates.unzip();
+    let withdrawn_positions = leader.find_withdrawn(account, &candidates).await;
     let withdrawn = Vec::from_iter(withdrawn_positions.into_iter().map(|position| indexes[position]));
 
     for (index, UnconfirmedStanza { stanza, guard, other_recipient_count }) in undelivered.into_iter().enumerate() {

@@ -69,7 +69,8 @@ struct AccountQueue {
     account: Option<Box<Account>>,
     is_running: bool,
     queued_events: VecDeque<AccountEvent>,
-    /// Whether the account began without caches, and has had no session since.
+    /// Whether the account began without caches, and has had no session since. Used only for the metric of cache
+    /// misses.
     is_cache_miss: bool,
     /// Whether the caches may be out of date, so that they must not be kept while the account is offline.
     is_stale: bool,
@@ -324,6 +325,7 @@ impl AccountQueue {
             (sender, party) => sender.is_none() && party.is_none(),
         };
         let own_count = self.queued_events.iter().filter(is_own).count();
+        // The queue's length includes `own_count`, so this is `2 * own < capacity - others`.
         own_count + self.queued_events.len() < 2 * QUEUED_EVENTS_PER_SENDER_MAX
     }
 

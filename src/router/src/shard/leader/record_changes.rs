@@ -1,8 +1,11 @@
-//! Pipelines the commits of a service entity, so that a room's joins and departures share Raft entries.
+//! Pipelines the commits of a service entity, so that a room's joins and departures share Raft entries. An entity's
+//! *records* are its replicated state, such as a room's occupants. Its *pipeline* is a queue of steps, each of which
+//! waits for a commit or sends a stanza.
 //!
 //! The entity takes its next event while its records are being committed. Its stanzas wait for those commits, in order,
 //! so nobody hears of an uncommitted occupant (P6). If the leadership ends, the waiting ack guards are dropped, and
-//! their frames are retransmitted. The guards hold the entity's credits, which bounds the pipeline.
+//! their frames are retransmitted. The pipeline is bounded, because each guard holds one of the limited credits that
+//! the entity needs to take a stanza (see `routing::credits`).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
@@ -56,8 +59,9 @@ impl ShardLeader {
 
     /// Proposes changes to an entity's records, and usually returns before they are committed.
     ///
-    /// It waits for the commit in two cases. One is that nobody would retransmit the event. The other is that the
-    /// entity may have no committed record, because the entity's cache and its removal depend on having one.
+    /// It waits for the commit on a single node, and in two further cases. One is that nobody would retransmit the
+    /// event. The other is that the entity may have no committed record, because the entity's cache and its removal
+    /// depend on having one.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         entity: &BareJid,

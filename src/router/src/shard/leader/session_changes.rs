@@ -4,8 +4,8 @@
 //! retransmits them to a new leader. That leader holds the account's other events for them, or it would route by an
 //! outdated presence or carbons setting.
 //!
-//! A client's `<r/>` or message, a lost manager and a hand-over hasten the commit. A write or a kick waits for it,
-//! because the retransmission would otherwise undo later changes.
+//! A client's ack request (`<r/>`) or message, a lost manager and a hand-over hasten the commit. A database write or a
+//! kick from a room waits for the commit, because the retransmitted frames would otherwise undo later changes.
 //!
 //! On a busy router, a session's end also waits for the next entry, and the manager retransmits it until it is
 //! committed. Stanzas that arrive meanwhile are rerouted like any undelivered ones.
@@ -40,10 +40,12 @@ impl ShardLeader {
         let held_frame = self.hold_frame_until_commit(key, frame);
         let delay = if held_frame.is_some() { COMMIT_DELAY } else { Duration::ZERO };
         let committed = self.state.propose_within(delay, Command::Change { key, change: change.clone() }).await;
+        // An ended leadership must not apply the change early. It takes the path that waits for the commit's outcome.
         let held_frame = if self.state.leadership_ended.is_cancelled() { None } else { held_frame };
         let Some(sequence) = held_frame else {
             committed.await?;
-            // The account's earlier changes are committed too, but their tasks may not have run yet.
+            // The account's earlier changes are committed too, but their tasks may not have run yet. `settle` replaces
+            // the leader's uncommitted version of the session with the committed one.
             if let Some(session) = self.state.session(key) {
                 self.state.group.update_locally(|machine| machine.0.settle(&session));
             }

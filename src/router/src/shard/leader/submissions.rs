@@ -1,5 +1,6 @@
-//! Runs the steps of a message that a command has [submitted](vesta_engine::submission), under an ack guard like a
-//! client's frame.
+//! Sends a message that an administration command has [submitted](vesta_engine::submission). Each step of the
+//! submission runs on one account's leader, under an ack guard like a client's frame. The command gets its reply when
+//! that guard is done. If the message bounces, a `BounceSlot` catches the error for the reply.
 
 use std::sync::Arc;
 use std::time::Duration;

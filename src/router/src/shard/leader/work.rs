@@ -99,6 +99,7 @@ impl AccountEvent {
     /// manager limits unacked frames. Follow-up events are bounded by the events that cause them.
     pub fn may_be_refused(&self) -> bool {
         match self {
+            // An earlier copy may have been delivered, so a bounce could be false.
             AccountEvent::Inbound(routed) if routed.is_retransmitted_message() => false,
             // Backpressure bounds a room's traffic while its senders wait.
             AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => {

@@ -85,6 +85,8 @@ impl ShardLeader {
         // An empty write gets no tracing span, because it only waits for the earlier writes to finish.
         let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
         let is_deferrable = continuation.is_deferrable();
+        // A draining shard stores its sessions' messages before it ends them, so it must be able to repeat a failed
+        // write.
         let repeatable_changes = self.drain.hides_sessions().then(|| changes.clone());
         let done = move |outcome: Result<(), StoreError>| {
             let error = outcome.as_ref().err().map(error_label);

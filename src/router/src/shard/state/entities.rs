@@ -7,7 +7,7 @@ use bytes::Bytes;
 use vesta_engine::service::RecordChange;
 use vesta_xmpp::BareJid;
 
-/// The size of one proposal, which must fit into a message between routers.
+/// The size at which a chunk ends. A chunk is one Raft proposal, which must fit into a message between routers.
 const CHUNK_BYTES_MAX: usize = 256 * 1024;
 
 /// Splits changes to replicated records, such as a room's occupants, into chunks that each fit into one Raft proposal.

@@ -266,6 +266,7 @@ impl ShardState {
         records: Vec<ReplicatedSession>,
     ) {
         let has_window_start = window_start != DedupWindowStart::default();
+        // A part with the default value has no window start, and must not reset the one from another part.
         if has_window_start {
             self.dedup_window_start = window_start;
         }

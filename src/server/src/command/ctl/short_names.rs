@@ -3,6 +3,9 @@
 //!
 //! The command line is parsed as written first. If that leaves a name without a domain, the server is asked, and the
 //! line is parsed again with a definition that supplies the domain. The commands themselves see only whole addresses.
+//!
+//! A *short name* is an account or a room without `@domain`. The *shifted* reading of a command line assumes that its
+//! positional domain was omitted, so that each positional value fills the next argument.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

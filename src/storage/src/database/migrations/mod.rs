@@ -167,6 +167,7 @@ async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), Datab
         info!(version, name = %migration.description, "applying a migration");
         let lock_statement = if version <= LAST_SQLX_VERSION { sqlx_lock } else { "" };
         match apply(editor, migration, lock_statement).await {
+            // The failure is harmless if the migrator of an earlier release has applied this migration meanwhile.
             Err(DatabaseFault::Broken(reason)) => {
                 let is_still_missing = missing(&mut editor.connection).await?.iter().any(|it| it.version == version);
                 if is_still_missing {

@@ -1,4 +1,6 @@
 //! Runs database reads. They are refused until the schema is migrated, and retried while the database is unavailable.
+//!
+//! Despite its name, the reader also runs single writing statements that bypass the shards' write queues.
 
 use std::sync::Arc;
 

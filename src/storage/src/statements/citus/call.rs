@@ -1,9 +1,10 @@
 //! Sends several statements to the SQL function `archive_write`, which runs them atomically on a worker or on the
 //! coordinator.
 //!
-//! Each statement must name its owners by value, and they must share a Citus shard. `INSERT … SELECT`, and any
-//! statement that spans shards, would make the coordinator use a two-phase commit, even for one worker. Users' texts
-//! are parameters, which keeps them out of the server's log.
+//! An *owner* is the number of a message store, by which Citus distributes the archive. Each statement must name its
+//! owners by value, and they must share a Citus shard. `INSERT … SELECT`, and any statement that spans shards, would
+//! make the coordinator use a two-phase commit, even for one worker. Users' texts are parameters, which keeps them out
+//! of the server's log.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

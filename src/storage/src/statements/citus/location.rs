@@ -1,4 +1,5 @@
-//! Asks the coordinator where accounts' messages are stored.
+//! Asks the Citus coordinator where accounts' messages are stored: the number of each account's message store (its
+//! *owner* number, from the table `logs`), and the Citus shard and worker that this number maps to.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

@@ -1,4 +1,8 @@
 //! Writes to an account's message store. All writes are idempotent: an existing entry stays unchanged.
+//!
+//! An *entry* is one stored message, a row of `log_entries`. Its `owner` is the number of the account's store in the
+//! table `logs`, and `waiting` marks an offline message. Each insert also updates `message_holders`, the index of the
+//! stores that hold messages about an account.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,7 @@
-//! Shares what has expired in each domain.
+//! Shares each domain's *cutoff* between the routers: the message id below which the domain's messages have expired.
+//!
+//! On PostgreSQL, expired messages are removed in two ways. *Pruning* deletes them row by row. *Maintenance*
+//! (`store/partitions`) drops whole partitions of the archive, which is far cheaper.
 //!
 //! The router that prunes a domain stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it
 //! drops no message that this router would have kept, whatever the settings of the node on which it runs.
@@ -21,8 +24,9 @@ const UPSERT_CUTOFF: &str = "INSERT INTO archive_cutoffs AS c (domain, before_id
     ON CONFLICT (domain) DO UPDATE SET before_id = $2, retention_hours = $3, reported_at = now(), \
     changed_at = CASE c.retention_hours WHEN $3 THEN c.changed_at ELSE now() END";
 
-/// Returns a row if the partition at a domain's cutoff will soon be dropped. After a change of the retention,
-/// maintenance gets three minutes to adopt it.
+/// Returns a row if the partition at the cutoff of the domain `$1` will soon be dropped: it spans at most `$2` ids, and
+/// maintenance uses this domain's retention. After a change of the retention, maintenance gets three minutes to adopt
+/// it.
 const SELECT_IF_DROPPED_SOON: &str = "SELECT m.expired_until \
     FROM archive_cutoffs c, archive_maintenance m, archive_partitions('log_entries') p \
     WHERE c.domain = $1 AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - $2 <= p.lower_id \
@@ -47,6 +51,7 @@ impl Cutoffs {
         if !matches!(reader.ready_database()?, Database::Postgres(_)) {
             return Ok(Expiry::Before(cutoff));
         }
+        // The domain keeps all its messages, which is stored as the absence of a row.
         if cutoff == StoredId(0) {
             reader.fetch_rows("DELETE FROM archive_cutoffs WHERE domain = $1", &[Value::Text(domain)]).await?;
             self.by_domain.write().remove(domain);
@@ -82,7 +87,8 @@ impl Cutoffs {
 }
 
 /// Most expired messages can wait for their partition to be dropped. Two kinds are deleted by row: those that have
-/// survived the drop of their partition, and those that maintenance has failed to drop within `grace`.
+/// survived the drop of their partition, and those that maintenance has failed to drop within `grace`. `grace` is a
+/// span of ids, and the partitions below `dropped_until` have been dropped.
 fn expiry_by_row(cutoff: StoredId, grace: i64, dropped_until: StoredId) -> Expiry {
     let overdue = StoredId(cutoff.0.saturating_sub(grace.unsigned_abs()));
     let before = dropped_until.clamp(overdue, cutoff);

@@ -1,7 +1,8 @@
 //! Finds the message stores that may have expired entries, without an index entry for each message.
 //!
-//! `logs.oldest_id` is a lower bound of a store's ids, except those of offline messages past their retention. A store
-//! is *due* when its cutoff passes that bound. New messages have larger ids, so storing one does not touch the bound.
+//! A store's *cutoff* is the id below which its messages have expired. Its *bound*, `logs.oldest_id`, is a lower bound
+//! of its ids, except those of offline messages past their retention. A store is *due* when its cutoff passes its
+//! bound. New messages have larger ids, so storing one does not touch the bound.
 //!
 //! | event | bound |
 //! |---|---|
@@ -14,9 +15,9 @@
 //! Every store is thus examined at least once per retention period. That also finds entries below the bound, which a
 //! late clock, a router of an earlier release, or a delivery during the examination can leave.
 //!
-//! Dropping a partition outdates the bounds of all its owners, and examining them would find nothing. So while
-//! maintenance drops a domain's messages in time, only the stores without a positive bound are due, and
-//! `store/partitions/survivors` resets the bounds that matter.
+//! On PostgreSQL, *maintenance* (`store/partitions`) drops expired partitions of the archive. That outdates the bounds
+//! of all their stores, and examining those would find nothing. So while maintenance drops a domain's messages in time,
+//! only the stores without a positive bound are due, and `store/partitions/survivors` resets the bounds that matter.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -51,7 +52,8 @@ static RAISE_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-/// Always changes the value, so that a concurrent [`RAISE_BOUNDS`] skips the store.
+/// Makes the bounds of imported accounts negative, so that their stores are due. Always changes the value, so that a
+/// concurrent [`RAISE_BOUNDS`] skips the store.
 static RESET_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "UPDATE logs SET oldest_id = CASE WHEN oldest_id > 0 THEN -1 ELSE oldest_id - 1 END FROM rows WHERE account = imported";
     BulkStatement::new(&[("imported", Text)], sql)
@@ -122,6 +124,7 @@ fn read_due_store(row: &Row, expiry: Expiry) -> Result<DueStore, StoreError> {
 
 /// Raises the bounds of the stores that have nothing to delete. Returns how many it has raised, and the other stores.
 pub(super) async fn examine(reader: &Reader, stores: Vec<DueStore>) -> Result<(usize, Vec<DueStore>), StoreError> {
+    // No bound may pass this id, because a message that is not committed yet may have any later one.
     let latest = id_from_now(-CLOCK_TOLERANCE_MS);
     let oldest_ids = reader.by_layout(oldest_locally(reader, &stores), |_| oldest_on_workers(reader, &stores)).await?;
     let mut bounds = Vec::new();

@@ -1,4 +1,5 @@
-//! How a statement names the owner of archive rows.
+//! Runs statements on the archive, whether it is in one database or distributed over Citus workers. The *owner* of an
+//! archive row is the number of its account's message store, from the table `logs`.
 //!
 //! Write `owner = (SELECT number FROM logs WHERE account = $1)`, with any parameter number, and use that parameter for
 //! nothing else. Run the statement with [`Reader::fetch_owner_rows`]. SQLite and PostgreSQL get it unchanged. Citus can

@@ -99,13 +99,13 @@ impl Archive {
         Some(Rewrite { bounds: vec![first.lower, last.upper], expires: true })
     }
 
-    /// Splits the open-ended partition before messages reach it, and with it those that were cut for a longer
-    /// retention.
+    /// Plans the partitions for future messages: splits the last, open-ended partition before messages reach it. If a
+    /// partition was cut for a longer retention and reaches too far into the future, the split begins there.
     pub(crate) fn extension(&self) -> Option<Rewrite> {
         let (open_ended, others) = self.partitions.split_last()?;
         let interval = self.interval();
         let prepared_until = self.now + DAY.min(2 * interval);
-        // Such a partition was cut for a longer retention, and is small enough to be split.
+        // Whether a partition was cut for a longer retention, and is still small enough to be split.
         let is_too_wide = |partition: &&Partition| {
             let ends_too_late = self.retention.is_some() && partition.upper > prepared_until + 2 * interval;
             ends_too_late && partition.bytes <= SPLIT_BYTES_MAX

@@ -1,6 +1,7 @@
 //! Deletes expired entries and the message stores of removed accounts, in small steps.
 //!
-//! On PostgreSQL, `store/partitions` drops most entries instead.
+//! A *pass* goes through the stores of one domain that `due` finds: those that may have expired entries. On PostgreSQL,
+//! `store/partitions` drops most entries instead.
 
 use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
@@ -34,8 +35,8 @@ type Pass = (String, Discriminant<Expiry>);
 /// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
-    /// The message stores that have filled a batch. They wait for the other due stores, so that one backlog does not
-    /// delay those.
+    /// The numbers of the message stores whose deletions have used up a batch's `limit`. They wait for the other due
+    /// stores, so that one backlog does not delay those.
     deferred: Mutex<HashMap<Pass, HashSet<u64>>>,
 }
 
@@ -83,6 +84,7 @@ impl Pruner {
             }
             stores.retain(|it| !deferred.contains(&it.number));
             let examined_at = Instant::now();
+            // `raised` counts the stores that had nothing to delete, and are no longer due.
             let (raised, expired) = due::examine(reader, stores).await?;
             if raised == 0 && expired.is_empty() {
                 // Other transactions have locked these stores.

@@ -93,8 +93,8 @@ async fn create_on_worker(
     Ok(())
 }
 
-/// Loads the states of distinct accounts, each with its number of recent deduplication keys. A missing account's state
-/// is empty.
+/// Loads the states of distinct accounts. Each of `reads` is an account, and the number of its newest entries whose
+/// deduplication keys are wanted. A missing account's state is empty.
 pub(crate) async fn load(
     connection: &mut Connection,
     reads: &[(&BareJid, u32)],

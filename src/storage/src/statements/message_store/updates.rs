@@ -1,4 +1,7 @@
 //! Changes the stored messages of many accounts. Every change is idempotent.
+//!
+//! The column `waiting` marks an offline message. In the statements that take an account, it is `$1`, and `$2` is a
+//! message's id or the start of a range of ids.
 
 use std::collections::BTreeMap;
 

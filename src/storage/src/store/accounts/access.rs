@@ -19,7 +19,8 @@ use crate::statements::verifiers::{hash_name, read_verifier};
 use crate::store::SqlStore;
 
 /// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for
-/// each account without a provider.
+/// each account without a provider. `is_locked` also holds while an unfinished rename blocks logins. `;` follows `:` in
+/// ASCII, so the range covers the keys that begin with `identity:`.
 macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
@@ -92,6 +93,7 @@ impl SqlStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, AccountAccess)>, StoreError> {
+        // After the row comparison, `domain <= $1` means `domain = $1`, but keeps PostgreSQL on the index by domain.
         let sql = select_access!(
             "(SELECT account, generation FROM accounts WHERE (domain, account) > ($1, $2) AND domain <= $1 ORDER BY domain, account LIMIT $3)",
             "ORDER BY a.account"

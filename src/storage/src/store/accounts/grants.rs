@@ -1,5 +1,6 @@
 //! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value
-//! entries whose keys end in its JID.
+//! entries whose keys end in its JID. The account that has such an item or entry is its *grantor* or *holder*, and the
+//! account that it names is the *grantee*.
 
 use bytes::Bytes;
 use vesta_engine::StoreError;
@@ -19,10 +20,13 @@ macro_rules! granted_values_sql {
     };
 }
 
+/// The next `$3` grantors of entries after the account `$2`.
 const SELECT_GRANTING_ACCOUNTS: &str =
     concat!("SELECT account ", granted_values_sql!(), " AND account > $2 ORDER BY account LIMIT $3");
+/// The entries of the grantors after `$2`, up to and including `$3`.
 const SELECT_GRANTED_VALUES: &str =
     concat!("SELECT account, key, value ", granted_values_sql!(), " AND account > $2 AND account <= $3");
+/// The next `$3` accounts after `$2` whose roster item for `$1` has a subscription, a request, an approval or a group.
 const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";

@@ -1,4 +1,8 @@
 //! The SQL for [permanent account ids](vesta_engine::account_id).
+//!
+//! A *name* is a bare JID, and can have several *owners* over time: the current account, and removed ones. A row of
+//! `account_ids` outlives its account, and then has `account` NULL. `since` is the time in milliseconds before which
+//! the account has no messages, or 0 or NULL if that is unknown. An account without a row has its name as its id.
 
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
 use vesta_engine::message_store::StoredId;
@@ -13,7 +17,8 @@ use crate::store::SqlStore;
 /// The id of the account that has this name, and since when it has had the name. Without a stored id, the name is the
 /// id.
 pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
-    // A new account's generation starts at its time of creation. An imported account's does not, and its `since` is 0.
+    // A new account's credential generation starts at its time of creation, in microseconds. An imported account's does
+    // not, and its `since` is 0.
     let sql = "SELECT COALESCE(id, a.account) AS id, \
                COALESCE(since, CASE WHEN generation / 1000 >= created_at THEN created_at ELSE 0 END) AS since \
                FROM accounts a LEFT JOIN account_ids i ON i.account = a.account WHERE a.account = $1";
@@ -30,7 +35,8 @@ pub(crate) async fn id_owner(reader: &Reader, id: &AccountId) -> Result<Option<I
 
 impl SqlStore {
     /// The ids of a name's current and removed owners. The result includes the name itself, as the id of an account
-    /// without a stored id, unless some account has that name as its stored id.
+    /// without a stored id, unless some account has that name as its stored id. With `only_being_erased`, only the
+    /// stored ids that are marked for erasure count.
     pub async fn ids_of_name(&self, name: &BareJid, only_being_erased: bool) -> Result<Vec<AccountId>, StoreError> {
         let sql = "SELECT id FROM account_ids WHERE name = $1 AND (is_being_erased OR NOT $2) \
                    UNION ALL SELECT $1 WHERE NOT EXISTS (SELECT 1 FROM account_ids WHERE id = $1)";
@@ -38,8 +44,8 @@ impl SqlStore {
         rows.iter().map(|row| Ok(AccountId::new(&row.get::<String>("id")?))).collect()
     }
 
-    /// The id up to which the messages that name `address` are those of its removed owners. `name` is the current name
-    /// of the account that is being renamed or erased.
+    /// The message id up to which the messages that name `address` are those of its removed owners, or 0 if it has
+    /// none. `name` is the current name of the account that is being renamed or erased.
     pub async fn end_of_predecessors(&self, address: &BareJid, name: &BareJid) -> Result<StoredId, StoreError> {
         let sql = "SELECT COALESCE(MIN(COALESCE(since, 0)), 0) AS since FROM account_ids \
                    WHERE name = $2 AND (account IS NOT NULL OR is_being_erased) \

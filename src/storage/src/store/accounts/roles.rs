@@ -1,4 +1,7 @@
 //! Reads and writes administrators' roles.
+//!
+//! `admin_roles` has the roles that an administrator has granted (with an empty `source`) or that directory
+//! synchronization manages. `sso_roles` has those from the OpenID provider.
 
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;

@@ -1,4 +1,8 @@
-//! The SQL of idempotency keys. Any router may begin or end an attempt, so each change is a single statement.
+//! The SQL of idempotency keys, which let an API client repeat a request without sending its message twice. A key's row
+//! has the *fingerprint* of its request and the id of its message. `attempts` counts the attempts that are running or
+//! have succeeded, so 0 means that all have failed.
+//!
+//! Any router may begin or end an attempt, so each change is a single statement.
 
 use vesta_engine::StoreError;
 use vesta_management::database::KeyedRequest;
@@ -63,6 +67,7 @@ pub(super) async fn end_attempt(
 /// Estimates from a sample whether a domain may have more than `keys_max` keys. It returns `false` only if the sample
 /// is far smaller than it would be at `keys_max`. Any `seed` selects a sample.
 async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) -> Result<bool, StoreError> {
+    // `g` sorts after every hexadecimal digit, so the range covers the digests that begin with the prefix `$2`.
     let sql = "SELECT COUNT(*) FILTER (WHERE domain = $1) AS found FROM idempotency_keys \
                WHERE key_digest >= $2 AND key_digest < $2 || 'g'";
     let prefix = format!("{:03x}", seed % SAMPLE_SCALE);

@@ -1,7 +1,8 @@
 //! Searches and sorts a group's members through the table `group_members`.
 //!
 //! A search first examines a window of the next members in its order. If that does not fill the page, it reads the
-//! substring indexes' matches or goes on through the group, whichever has fewer.
+//! substring indexes' matches or goes on through the group, whichever has fewer. Texts are compared in their *folded*
+//! form, the normal form that `fold` gives them.
 
 use std::sync::LazyLock;
 
@@ -75,6 +76,7 @@ impl PageRead<'_> {
         let mut found = self.members(Source::Window, window, limit).await?;
         // If matches are common but have not filled the page, a larger window probably will.
         if (COMMON_MATCHES..limit).contains(&(found.len() as u64)) {
+            // At `COMMON_MATCHES` per `WINDOW_ACCOUNTS` members, this window has enough matches for two pages.
             window = group_size.min(limit * 2 * WINDOW_ACCOUNTS / COMMON_MATCHES);
             found = self.members(Source::Window, window, limit).await?;
         }

@@ -90,6 +90,8 @@ impl SqlStore {
 
     /// Deletes the bans that ended before this time.
     pub async fn delete_bans_before(&self, time: u64) -> Result<(), StoreError> {
+        // A ban's value is its end in milliseconds. The `CASE` keeps the cast away from other settings, because the
+        // database may evaluate the two conditions in either order.
         let sql = "DELETE FROM runtime_settings WHERE key = 'ban' AND CAST(CASE key WHEN 'ban' THEN value END AS BIGINT) < $1";
         self.query(sql, &[time.into()]).await.map(drop)
     }

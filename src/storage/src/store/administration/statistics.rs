@@ -1,4 +1,7 @@
 //! The SQL for daily statistics per virtual host. A day is identified by the number of days since 1970.
+//!
+//! An `INSERT … SELECT` has `WHERE true` where SQLite would otherwise read its `ON CONFLICT` as the condition of a
+//! join.
 
 use std::collections::BTreeMap;
 
@@ -116,7 +119,8 @@ impl SqlStore {
         Ok(Some((last.text("account")?, bytes + message_bytes)))
     }
 
-    /// Measures small archives together, and large ones separately.
+    /// The total size of the messages in the message stores with these numbers. One statement measures them all, unless
+    /// they have `MESSAGES_PER_STATEMENT` messages or more. Each store is then measured separately.
     async fn message_bytes(&self, owners: Vec<u64>) -> Result<u64, StoreError> {
         let sql = self.for_dialect(
             "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes FROM (SELECT length(stanza) AS size \

@@ -1,5 +1,5 @@
-//! Updates the table `user_index`. It has an entry for each account, which triggers mark as stale when the account's
-//! vCard changes.
+//! Updates the table `user_index`, by which accounts are searched and sorted. It has an entry for each account, which
+//! triggers mark as stale when the account's vCard changes. A stale entry has a `change_id` other than 0.
 
 use std::sync::LazyLock;
 

@@ -279,12 +279,13 @@ impl SqlStore {
         read.rows().await?.iter().map(read_found_user).collect()
     }
 
-    /// Counts the accounts that match `query`. With `accepts_bound`, the domain's size may stand in for a common term's
-    /// many matches.
+    /// Counts the accounts that match `query`. With `accepts_bound`, the result may be an upper bound: for a common
+    /// search term in a large domain, it is the number of all the domain's accounts.
     pub async fn count_matching_users(&self, query: UserQuery<'_>, accepts_bound: bool) -> Result<u64, StoreError> {
         let (users, locked) = self.count_users(query.domain).await?;
         let mut read = PageRead { store: self, query, order: UserOrder::default(), cursor: "", limit: COMMON_MATCHES };
         let source = match query.source(Order::Account) {
+            // Without a source, the query asks for all accounts, or for all offline ones.
             None if query.online.is_none() => return Ok(users),
             None => return Ok(users.saturating_sub(query.online_accounts.len() as u64)),
             Some(Source::Locked) if query.online.is_none() => return Ok(locked),

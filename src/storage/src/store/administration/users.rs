@@ -42,6 +42,7 @@ impl SqlStore {
 
     /// How many accounts a domain has, and how many of them are locked.
     pub async fn count_users(&self, domain: &str) -> Result<(u64, u64), StoreError> {
+        // Triggers maintain `account_counts`. Its totals, which belong to no day, are stored under day 0.
         let sql = "SELECT CAST(COALESCE(SUM(value) FILTER (WHERE metric = 'accounts'), 0) AS BIGINT) AS users, \
                    CAST(COALESCE(SUM(value) FILTER (WHERE metric = 'locked'), 0) AS BIGINT) AS locked \
                    FROM account_counts WHERE domain = $1 AND metric IN ('accounts', 'locked') AND day = 0";

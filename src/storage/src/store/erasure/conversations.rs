@@ -44,7 +44,8 @@ impl SqlStore {
     /// their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
         let after = self.end_of_predecessors(account, account).await?;
-        // Conversations with the name's earlier owners are kept, so their rows in the index must stay too.
+        // Messages up to `after` are with earlier accounts of this name. They are kept, so their rows in the index
+        // `message_holders` must stay too.
         let is_first_owner = after.0 == 0;
         let mut next_store = 0;
         let mut count = 0;
@@ -56,6 +57,8 @@ impl SqlStore {
 
             let numbers = Vec::from_iter(stores.iter().map(|it| it.number));
             let stores_to_unlist: &[u64] = if is_first_owner { &numbers } else { &[] };
+            // The index rows are marked before the messages are deleted, and removed afterwards. A message that arrives
+            // in between clears the mark, so that its row stays.
             let marked = self.mark_peer(account, stores_to_unlist).await?;
             let counts = self.erase_conversations_in(&numbers, account, after).await?;
             self.forget_holders(marked, |_holder| true).await?;

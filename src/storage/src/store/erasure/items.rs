@@ -1,9 +1,10 @@
 //! Finds the pubsub items that an account has published on others' nodes, and those that others keep about it.
 //!
-//! `collection_items_by_publisher` has the address after `<item publisher='`, unless that is the item's owner. So a
-//! renamed account's own items are listed until they are rewritten. `collection_items_by_contact` has the localpart of
-//! the ids of read markers and notification settings. A setting's id can have any spelling, so one that SQL cannot
-//! prepare is listed under the empty name.
+//! Two indexes serve the search. `collection_items_by_publisher` has the address after `<item publisher='`, unless that
+//! is the item's owner. So a renamed account's own items are listed until they are rewritten.
+//! `collection_items_by_contact` has the localpart of the ids of read markers and notification settings, which are a
+//! contact's JID. A setting's id can have any spelling. SQL can normalize only ASCII, so an id with another localpart
+//! is listed under the empty name, and every search returns it.
 
 use std::sync::LazyLock;
 

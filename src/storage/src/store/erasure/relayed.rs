@@ -1,5 +1,8 @@
 //! Finds the messages about an account in other conversations than those with it: servers' notices, and messages that a
 //! module has relayed.
+//!
+//! The index `message_holders` lists the *holders*: the archives that may have such messages. Without the index, all
+//! archives are scanned.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,7 +9,8 @@
 //! - another leader of the shard, a failed transaction, or a lost connection: The writer clears its cache.
 //! - a rollback of the database behind a pooler: The backfill starts again.
 //!
-//! On Citus, the token of a claim stands for its holder, and these events end the claim.
+//! On Citus, the cache is keyed by the token of the holder's claim (a leader's right to write to the holder's worker)
+//! instead of its name, and these events end the claim.
 
 use std::collections::BTreeMap;
 

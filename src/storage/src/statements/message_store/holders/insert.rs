@@ -1,4 +1,12 @@
 //! Writes rows of the index `message_holders`, alone or in the statement that inserts their messages.
+//!
+//! A row says that a *holder*, the message store of an account or a room, has messages about an address or author
+//! within a range of ids. `digest` stands for that address or author. An erasure or a rename sets `mark` on the rows
+//! that it may delete, and a new message clears the mark so that its row stays.
+//!
+//! On PostgreSQL, an insert skips the rows that `HolderCache` knows to exist. It passes `deletions`, the cache's value
+//! of a counter that erasures, renames and imports raise when they delete rows, and inserts no message if the counter
+//! has risen since.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

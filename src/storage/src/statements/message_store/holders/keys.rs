@@ -1,5 +1,8 @@
-//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are only scanned as
-//! text, and not parsed as XML.
+//! Finds the accounts that a stored message is about, and derives its rows of the index `message_holders`. A row
+//! *lists* a *holder*, the account or room whose store has the message, under a `Key`. Erasures and renames look up
+//! those keys instead of reading all archives.
+//!
+//! Direct messages and rooms' ordinary messages are only scanned as text, and not parsed as XML.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +14,8 @@ use vesta_xmpp::{BareJid, Element, ns};
 /// A message with more addresses is listed under [`Key::AnyAddress`], so that its sender cannot cause thousands of
 /// rows.
 const ADDRESSES_MAX: usize = 64;
-/// The end of a range is rounded up to 70 minutes, so that few messages have to move it.
+/// The end of a range is rounded up to 70 minutes, so that few messages have to move it. An id is a time in
+/// milliseconds shifted left by 20 bits, so these 42 bits span 2^22 ms.
 const LAST_ID_MASK: u64 = (1 << 42) - 1;
 /// Punctuation that may precede an address in a text, and is also valid within a localpart.
 const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
