@@ -28,7 +28,6 @@ use crate::entity::decode_stored;
 /// The keys of the header and of the pending change.
 const HEADER_KEYS: Range<&str> = GROUP_KEY..MEMBER_KEY_PREFIX;
 /// A range of keys that holds `import`, the marker of an unfinished import.
-/// the space.
 const IMPORT_KEYS: Range<&str> = UNFINISHED_IMPORT_KEY.."import!";
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

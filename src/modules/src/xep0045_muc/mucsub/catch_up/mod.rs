@@ -212,7 +212,7 @@ impl FeedReader for CatchUp {
         let mut state = take_state(context);
         let progress = self.progress(&mut state, session);
         let outcome = progress.fill_gap(context, session, stanza).await;
-        // The gap is still open, so the timer checks all of the session's rooms again.
+        // After an error the gap is still open, so the timer checks all of the session's rooms again.
         if outcome.is_err() {
             progress.scan = Scan::Due;
         }
