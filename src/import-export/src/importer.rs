@@ -241,6 +241,7 @@ impl Importer {
         let state = self.accounts.get(jid).copied();
         if let Some(reason) = state.and_then(|state| state.skip_reason(self.options.overwrite)) {
             self.report.record_skipped(kind, name, reason);
+            // A duplicate entry must not stop the import of the first entry with that name.
             if state != Some(AccountState::Importing) {
                 self.accounts.insert(jid.clone(), AccountState::Skipped);
             }
@@ -411,7 +412,8 @@ impl Importer {
         self.add_changes(account, changes)
     }
 
-    /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
+    /// The id of a message that arrived at the time `at`, and has the position `number` in its list. The id depends
+    /// only on the input, so a message that is imported again is not duplicated.
     pub(crate) fn message_id(&self, list: MessageCategory, at: Timestamp, number: u64) -> Result<StoredId, SkipReason> {
         // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
@@ -494,6 +496,7 @@ pub(crate) fn message_entry(
     message.strip_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
     // A stanza without an address is from or to the account itself.
     let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
+    // An offline message is always a received one, so its peer is its sender.
     let other = if is_sent && list != MessageCategory::Offline { &message.to } else { &message.from };
     let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
     let stanza = xml::serialize(&message).into();

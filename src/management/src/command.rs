@@ -28,7 +28,7 @@ pub type Input = Map<String, Value>;
 /// A type-erased command handler, whose input and output are JSON.
 pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, crate::Result<Value>> + Send + Sync>;
 
-/// A [`Handler`] whose errors and notices have their codes.
+/// A [`Handler`] whose errors and notices keep their machine-readable codes, instead of becoming English text.
 pub type CodedHandler<C> = Arc<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A command's effect on the server.
@@ -48,12 +48,12 @@ pub enum Effect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BackEndAccess {
-    /// The default.
+    /// The token may not run the command. This is the default.
     Denied,
-    /// Each call is audited as usual.
+    /// The command is allowed, and each call is audited as usual.
     Allowed,
-    /// Calls are as frequent as chat messages. So after one call, the audit log omits further calls for the same
-    /// addresses for an hour.
+    /// The command is allowed, and its calls are as frequent as chat messages. So after one call, the audit log omits
+    /// further calls for the same addresses for an hour.
     Chat,
 }
 

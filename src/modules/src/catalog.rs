@@ -1,4 +1,9 @@
 //! Reads and updates a service's [catalog](vesta_engine::catalog), and pages it for commands.
+//!
+//! A catalog is an index of a service's rooms, nodes or groups, with one *entry* for each. An entry is *stale* from a
+//! write of its stored value until the next update. A *row* is an entry as one sort order sees it, and its *position*
+//! is the sort key followed by the name. `order` is the index of the sort key, and a query's *bound* is the position at
+//! which it starts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +14,7 @@ use vesta_management::coded;
 use vesta_management::list::{EXACT_TOTAL_MAX, Listing, Page, fold, search_words};
 use vesta_xmpp::BareJid;
 
-/// The pause between two updates. Each reader parses the values that have changed since the last one.
+/// The pause between two updates of a catalog. Until the next update, each reader derives the stale entries itself.
 pub(crate) const UPDATE_INTERVAL: Duration = Duration::from_secs(20);
 /// Separates the fields of a summary, and ends a sort key. It sorts before every character of XML.
 pub(crate) const SEPARATOR: &str = "\u{1}";
@@ -20,7 +25,8 @@ const SORT_KEY_CHARS_MAX: usize = 128;
 /// The store examines entries in proportion to a batch's size before it uses the substring index, so a search starts
 /// small.
 const FIRST_SEARCH_BATCH_SIZE: usize = 64;
-/// In a large catalog, the catalog's size stands in for a higher number of matches.
+/// The most matches that are counted in a large catalog. If there are more, the catalog's size is reported as the
+/// total.
 const COUNTED_MATCHES_MAX: usize = 150;
 
 /// Decides whether a row belongs to a result.

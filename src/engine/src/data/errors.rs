@@ -1,5 +1,5 @@
-//! Errors of account changes, and the conversion of internal errors to stanza errors. The conversion logs the details,
-//! once.
+//! Errors of account changes, and the conversion of internal errors to stanza errors. The conversion logs the details
+//! of the error, so callers need not log them again.
 
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};

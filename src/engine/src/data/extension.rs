@@ -31,9 +31,9 @@ pub trait Inspector: Debug + Send + Sync {
         Decision::Pass(stanza)
     }
 
-    /// Sees a stanza that nobody has sent, but whose effect a request would have, such as the join that a room
-    /// subscription replaces. `relayed_to` are the users to whom a service would pass it on. It runs in the service's
-    /// event.
+    /// Sees a stanza that the service has built to stand for a request with the same effect. For example, a room
+    /// subscription is inspected as a join. `relayed_to` are the users to whom a service would pass it on. It runs in
+    /// the service's event.
     fn inspect_implied(&self, stanza: Arc<Envelope>, _relayed_to: &[Jid]) -> Decision {
         Decision::Pass(stanza)
     }
@@ -120,7 +120,8 @@ impl MessageEventKind {
     }
 }
 
-/// A message that the server has accepted, or another event that comes at the rate of a chat.
+/// A message that the server has accepted, or another event that is about as frequent as chat messages, such as a read
+/// marker.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct MessageEvent {
@@ -130,7 +131,7 @@ pub struct MessageEvent {
     pub time: crate::data::time::Timestamp,
     /// Identifies the event. A new leader that repeats the event of a stored message gives it the same key and time.
     pub key: u128,
-    /// The party whose share of a queue the event uses: a local account or a remote domain.
+    /// The local account or remote domain against whose share of the event queue this event counts.
     pub party: String,
     /// The event's fields.
     pub data: EventData,

@@ -3,6 +3,10 @@
 //! A feed message ([`Flags::FEED`]) is stored only by its source. It names the id of the source's previous message, so
 //! a subscriber's shard detects a gap from the session's high-water mark, and has it filled from the source's message
 //! store.
+//!
+//! The *source* is the entity that sends the feed. A session's *high-water mark* is the id of its newest message from a
+//! source. A `Postmark` is the field of an envelope that carries the previous id. *Watchers* are the modules that
+//! observe an account's messages, such as push notifications.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

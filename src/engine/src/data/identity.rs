@@ -1,5 +1,8 @@
 //! A user as an identity provider describes them, and an account's link to that provider. The link is stored with the
 //! account under the key `identity:PROVIDER`.
+//!
+//! The link is an XML element with the provider's id of the user (the *subject*), a hash of the profile, and *stamps*:
+//! opaque values that change whenever the user's password or Kerberos keys change.
 
 use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};

@@ -39,7 +39,7 @@ pub struct Totals {
     pub unread: u64,
 }
 
-/// Some of an account's conversations.
+/// A filter that selects among an account's conversations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
     /// The range of their last messages' ids.
@@ -48,7 +48,7 @@ pub struct Selection {
     pub is_unread_only: bool,
 }
 
-/// The conversations that a limited read returns.
+/// The end of the list of conversations from which a read with a limit takes its results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// Those whose last messages are the oldest.

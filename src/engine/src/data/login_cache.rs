@@ -15,8 +15,8 @@ use vesta_xmpp::{BareJid, Secret};
 use super::access::CredentialGeneration;
 use super::store::{Fence, Verifier};
 
-/// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store
-/// again (P7: about 250 bytes each).
+/// The capacity of each of the cache's two halves. When the newer half is full, the older half is evicted, and those
+/// logins read the store again (P7: about 250 bytes each).
 const CACHED_LOGINS_MIN: usize = 2_048;
 
 /// A verifier, and whether a login may succeed with it.

@@ -199,11 +199,12 @@ pub trait RoutingPorts {
     fn recent(&self) -> &DedupTable;
 }
 
-/// Flow control for offline messages.
+/// Flow control for offline messages. A session is *behind* if its client reads more slowly than messages arrive. It is
+/// *detached* if its connection is lost and it can still be resumed.
 #[async_trait]
 pub trait OfflinePorts {
     /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can
-    /// receive them. From now on each message counts as sent to one more session.
+    /// receive them. The router counts that session as a further recipient of each message.
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
     /// Whether one of these sessions is connected and has capacity for more messages.

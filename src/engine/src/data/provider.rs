@@ -53,7 +53,7 @@ pub trait Authenticator: Debug + Send + Sync {
 /// A provider's answer.
 #[derive(Clone, Debug)]
 pub enum Outcome {
-    /// The credential is valid. An internal account has no identity.
+    /// The credential is valid. The identity is `None` if the password that Vesta stores was accepted.
     Accepted(Option<Identity>),
     /// The provider knows the user and refuses them. Later providers are not asked.
     Rejected,

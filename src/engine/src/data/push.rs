@@ -17,7 +17,7 @@ pub trait PushGateway: Debug + Send + Sync {
     /// The host's apps, once for each of their platforms.
     fn apps(&self) -> Vec<App>;
 
-    /// This router's deliveries for an app. Both APNs platforms share theirs.
+    /// This router's delivery statistics for an app. `Apns` and `ApnsVoip` are counted together.
     fn health(&self, _app: &App) -> Health {
         Health::default()
     }
@@ -103,7 +103,7 @@ pub struct App {
     pub vapid_public_key: Option<String>,
 }
 
-/// One router's deliveries for an app since its start.
+/// The statistics of one router's deliveries for an app, since the router started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     /// Notifications that wait or are in flight.
@@ -169,7 +169,8 @@ pub struct Content {
     pub id: Option<String>,
     /// The account's unread count.
     pub badge: Option<u64>,
-    /// The hashes by which a retraction finds this notification, or 0. No template has them.
+    /// Hashes of the message's author and ids, by which a later retraction (XEP-0424) finds this notification. An
+    /// unused place is 0. They are not available to templates.
     pub retraction_keys: [u64; 4],
 }
 

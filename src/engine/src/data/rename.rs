@@ -1,4 +1,5 @@
-//! An account's change of name.
+//! The types for renaming an account. One transaction moves the account to its new address and records the rename as
+//! *pending*. Idempotent steps then replace the old address in the data of other accounts and service entities.
 
 use std::collections::BTreeMap;
 
@@ -43,8 +44,9 @@ pub enum RenameStep {
     Move,
     /// To the new address: loads the moved account, and revokes its derived credentials.
     Adopt,
-    /// To any account or service entity: replaces the old address in its roster and values. With the attribute
-    /// `holder`, the recipient does that for an address that no shard serves.
+    /// To any account or service entity: replaces the old address in its roster and values. If the request has the
+    /// attribute `holder`, the recipient instead updates the stored data of that address, whose domain is not served
+    /// and which therefore has no shard leader.
     Update,
     /// To the new address: replaces its subscriptions with contacts on other servers.
     Resubscribe,

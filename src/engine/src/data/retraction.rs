@@ -1,4 +1,5 @@
-//! The XML of message retraction (XEP-0424), in its current form and that of version 0.3.
+//! The XML of message retraction (XEP-0424), in its current form and that of version 0.3. A *tombstone* is the stanza
+//! that replaces a retracted message in an archive.
 
 use vesta_xmpp::{Element, Envelope, Flags, StanzaType, ns};
 

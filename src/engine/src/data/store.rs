@@ -32,7 +32,8 @@ const NO_LIMIT: u32 = u32::MAX;
 /// the data that it reads.
 ///
 /// The methods that begin with `log_` concern an account's message store. Those that name `data` concern its key-value
-/// data. A default implementation serves a store that lacks the feature or its index.
+/// data. A default implementation serves a store that lacks the feature or its index. A write takes the leader's
+/// `Fence`, by which the store rejects the writes of earlier leaders.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
     /// An account's verifier for a hash function; `None` if the verifier or the account does not exist.
@@ -46,7 +47,7 @@ pub trait Store: Send + Sync + 'static {
         hash: Hash,
     ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
         let access = self.access(account).await?;
-        // The verifier is read even if the login cannot use it.
+        // The verifier is read even if the login cannot use it, so that all accounts take the same work (T14).
         let verifier = self.verifier(account, hash).await?;
         let (Some(access), Some(verifier)) = (access, verifier) else { return Ok(None) };
         let fresh_login = None;
@@ -80,7 +81,7 @@ pub trait Store: Send + Sync + 'static {
 
     /// The values whose key is `key_prefix` followed by the account's JID: at most `limit`, sorted by their owners. In
     /// a database, the cost does not depend on the account's other grants. A [distributed](Store::is_distributed) store
-    /// may return an outdated read position.
+    /// may return an outdated value for a reader's position in a room.
     async fn values_granted_to(
         &self,
         account: &BareJid,
@@ -349,7 +350,8 @@ pub trait Store: Send + Sync + 'static {
         self.data_with_prefix(owner, prefix).await
     }
 
-    /// The values of `holder` whose keys end in `:` and the address of `grantee`.
+    /// The values that the account or service entity `holder` stores, and whose keys end in `:` and the address of
+    /// `grantee`.
     async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let suffix = format!(":{grantee}");
         Ok(self.all_data(holder).await?.into_iter().filter(|(key, _)| key.ends_with(&suffix)).collect())

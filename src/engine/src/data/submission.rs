@@ -30,7 +30,8 @@ pub fn is_submitted(routes: &RouteTable, message: &Envelope) -> bool {
     has_submitted_id && message.from.as_ref().is_some_and(is_local_bare_jid)
 }
 
-/// A request that is answered once all its work is complete, as a client's stanza is acknowledged.
+/// One stage of a submission, as a request to a shard leader. The leader answers only when all the work that the stage
+/// causes is complete, which is also when it would acknowledge a client's stanza.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Processes the message at its [recipient](crate::Engine::recipient).

@@ -154,9 +154,9 @@ pub(crate) struct MessageStoreCache {
     loaded_state: Option<LoadedState>,
     pending_writes: VecDeque<PendingWrite>,
     last_write_number: u64,
-    /// Whether a flush of offline messages is in progress.
+    /// Whether a *flush*, the delivery of the stored offline messages to the sessions, is in progress.
     is_flushing: bool,
-    /// Whether the offline messages include some for sessions that were behind.
+    /// Whether the offline messages include some that were stored because the account's sessions read too slowly.
     pub(crate) has_backlog: bool,
     pub(crate) repairs: Option<Box<Repairs>>,
 }

@@ -17,7 +17,7 @@ use crate::data::store::StoreError;
 use crate::rfc6121::accounts::lifecycle;
 use crate::rfc6121::routing::submitted;
 
-/// An administrator's command for an account. It is serialized with the account's other events.
+/// An administrator's command for an account. It runs in order with the account's other events.
 #[derive(Clone, Debug)]
 pub enum AdminCommand {
     /// Creates the account.
@@ -183,8 +183,8 @@ async fn answer_request(
     handler.answer(context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
 }
 
-/// Whether a service answers this request to its domain. It answers all requests, except the engine's own and those
-/// that a module handles for any owner.
+/// Whether a service answers this request to its domain. It answers all requests, except the engine's own and those in
+/// a namespace `urn:vesta:any-owner:…`, which a module handles for accounts and service entities alike.
 fn is_for_service(payload: &Element) -> bool {
     let is_engine_request = crate::rfc6121::accounts::admin_requests::is_engine_request(payload);
     let is_for_any_owner = payload.namespace().starts_with("urn:vesta:any-owner:");

@@ -271,8 +271,8 @@ impl Engine {
             && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza))
     }
 
-    /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's
-    /// event queue unless the recipient's session is active.
+    /// Whether a module, such as push notifications, watches this broadcast for the account. If so, the broadcast must
+    /// pass through the account's event queue unless the recipient's session is active.
     pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         account.is_some_and(|it| it.has_message_watcher) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
@@ -467,7 +467,7 @@ impl Engine {
         access_checks::check_bind(&self.deployment, &mut context, stream_generation, device).await
     }
 
-    /// The limits that an account has of its own.
+    /// The limits that replace the general ones for this account.
     ///
     /// # Errors
     /// The account's groups cannot be read.

@@ -1,4 +1,6 @@
-//! Reads a service entity's stored messages for a recipient that is behind, on that recipient's shard.
+//! Reads the stored messages of a service entity, such as a room, page by page for a recipient that has missed some.
+//! This runs on the recipient's shard. The service's `Replay` filters the messages, and the recipient's own filters
+//! apply afterwards.
 
 use std::sync::Arc;
 

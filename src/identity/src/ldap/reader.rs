@@ -1,4 +1,5 @@
-//! Reads all users and groups from one server.
+//! Reads all users and groups from one LDAP server into a `DirectoryListing`. If the server's size limit cuts the list
+//! of users short, the users whose names are already known are looked up by name instead.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -104,6 +105,7 @@ impl Ldap {
         let mut listing = DirectoryListing::default();
         listing.follows_nested_groups = self.config.nested_groups;
         let mut groups = Vec::new();
+        // A size limit is *overcome* if smaller searches (parts) have returned all entries despite it.
         let failure = match self.read_groups(ldap.clone(), &mut groups).await {
             Ok(Some(Limit { description, is_overcome: true })) => {
                 listing.notes.push(format!("the groups are read in parts, which is slower, because {description}"));

@@ -1,4 +1,5 @@
-//! Makes a backup, also of a running installation.
+//! Makes a backup, also of a running installation. It takes a snapshot of the database, copies the certificates, the
+//! other data files and the uploads, and ends with a manifest of their checksums.
 
 use std::collections::BTreeMap;
 use std::fs::Permissions;
@@ -156,6 +157,7 @@ impl Writer<'_> {
             let mut errors = self.copy_uploads(&uploads).await?;
             match self.source.files {
                 FileStorage::Directory(_) => created.read_errors.extend(errors),
+                // Copying from a bucket stops at the first error, so there is at most one.
                 FileStorage::Bucket { .. } => created.bucket_error = errors.pop(),
             }
             created.missing_uploads = self.find_missing(&uploads).await?;
@@ -202,12 +204,12 @@ impl Writer<'_> {
         self.copy_files(&storage, storage.names(&[]), &format!("{CERTIFICATES}/")).await
     }
 
-    /// Returns the [`Created::key_fault`].
+    /// Copies the key of the stored secrets, if it can be read. Returns the [`Created::key_fault`].
     async fn copy_key_file(&mut self, path: &Path, snapshot: &Path) -> Result<Option<String>> {
         let mut database = SqliteFile::open_immutable(snapshot).await?;
         let fault = database.key_fault(path).await?;
         database.close().await?;
-        // A key that cannot be read is either the fault, or not in use.
+        // A read error needs no report here: if the database needs the key, `fault` already says so.
         if let Ok(key) = std::fs::read(path) {
             let copy = self.directory.join(KEY_FILE_NAME);
             write_private_file(&copy, &key).map_err(write_error(&copy))?;

@@ -73,8 +73,8 @@ pub fn delete_replaced(data: &Path) -> Result<usize> {
     Ok(count)
 }
 
-/// The user who gets the restored files. Root may own a mount point that serves as the data directory, so the
-/// database's owner counts too.
+/// The system user who will own the restored files, normally the owner of the data directory. Root may own a mount
+/// point that serves as that directory, so the owner of the database file is considered too.
 fn server_user(data: &Path, backup: &Path) -> Owner {
     if data.exists() { Owner::of(&[data, &data.join(DATABASE)]) } else { Owner::of(&[parent_of(data), backup]) }
 }
@@ -269,8 +269,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Copies the uploads to the target's storage. No name is ever used for two uploads, so this overwrites no other
-    /// file of the old database.
+    /// Copies the uploads to the target's storage. No name is ever used for two uploads, so this cannot overwrite a
+    /// different file that the old database refers to.
     async fn write_uploads(&self) -> Result<()> {
         let storage = &self.target.files;
         let owner = Owner::of(storage.directory().as_slice()).or(self.owner);

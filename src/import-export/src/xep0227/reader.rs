@@ -36,6 +36,7 @@ enum Step {
 }
 
 impl Step {
+    /// The change in nesting depth. The end of the file counts as an end tag, so that a loop over the depth ends.
     fn depth_change(self) -> isize {
         match self {
             Self::StartTag => 1,
@@ -177,6 +178,7 @@ impl Reader {
     /// Like [`Reader::next_child`], but an invalid start tag is not fatal.
     pub(super) fn enter_child(&mut self) -> Result<Option<Result<Element, String>>> {
         loop {
+            // The size limit applies to each element, so it starts anew here.
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
             self.namespace_scopes.truncate(self.open_elements.len());
             match self.read_event(&mut String::new())? {
@@ -218,7 +220,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Parses an element within the namespace declarations of its `ancestors`.
+    /// Parses an element within the namespace declarations of its ancestors. `ancestors` is their number. Each ancestor
+    /// that declares a namespace becomes a wrapper `<w>`, which is removed after parsing.
     fn parse(&mut self, text: &str, ancestors: usize) -> Result<Element, String> {
         let scopes =
             Vec::from_iter(self.namespace_scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));

@@ -1,4 +1,5 @@
-//! Imports one `<user/>`.
+//! Imports one `<user/>` of a XEP-0227 file. Messages are imported as they are read. All other data is collected in a
+//! `PendingUser`, and written when the element ends.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -31,6 +32,8 @@ const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"]
 const PRIVATE_XML_BYTES_MAX: usize = 1 << 20;
 const NS_TIGASE_PLAIN: &str = "tigase:xep-0227:sasl:0#plain";
 
+/// A `Shape` lists the known parts of an element: its name, its attributes separated by spaces, and its children. Any
+/// other part is reported as unknown.
 const USER: Shape = Shape::container("user", "name password status disabled locked enabled created");
 const SCRAM: Shape = Shape::new(
     "scram-credentials",
@@ -207,7 +210,7 @@ impl PendingUser {
             let element = reader.read_element()?.and_then(|it| xml::check_payload(&it).map(|()| it));
             let size = element.as_ref().map_or(0, |it| it.to_bytes("").len());
             match element {
-                // Lifting a ban leaves an empty element.
+                // ejabberd records a ban in private XML. Lifting the ban leaves an empty element.
                 Ok(ban) if ban.namespace() == NS_EJABBERD_BAN && ban.children().next().is_none() => {}
                 _ if child.namespace() == NS_EJABBERD_BAN => self.access.closure = Some("it was banned".into()),
                 Ok(_) if bytes + size > PRIVATE_XML_BYTES_MAX => {

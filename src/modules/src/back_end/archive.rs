@@ -1,5 +1,8 @@
 //! The archived messages of a room, or of one account's conversation. Commands read them from the database, so no shard
 //! waits.
+//!
+//! A command can name a message in two ways: by its stanza id in the archive, or by the id that the command which sent
+//! it has returned. Only the owner's shard can convert between stanza ids and the store's own ids.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +27,7 @@ use crate::senders::{Sender, Senders};
 use crate::xep0045_muc::administration::senders::subscribers_by_occupant_id;
 use crate::xep0045_muc::administration::{check_room, no_room};
 
-/// Bounds the search for the id that sending has returned.
+/// The most batches of an archive that `Archive::find_sent` searches.
 const SEARCH_BATCHES_MAX: usize = 50;
 
 /// The fields of a command's input that name an archive.

@@ -111,8 +111,8 @@ async fn draft_as_author(
             ));
         }
     }
-    // A later deletion scans only this far, and must find the correction. So a message beyond that reach cannot be
-    // edited.
+    // A scan stops at a limit on messages and bytes, and `scan.rest` is set if it has not reached the newest message. A
+    // later deletion scans with the same limit and must find the correction, so such a message cannot be edited.
     let is_beyond_reach = scan.rest.is_some();
     let is_edit = reference.namespace() == ns::CORRECTION;
     if is_beyond_reach && is_edit {
@@ -122,6 +122,7 @@ async fn draft_as_author(
     }
     let (kind, to) = match &archive.peer {
         None => (MessageType::Groupchat, &archive.owner),
+        // The draft goes to the party that did not write the message.
         Some(peer) if author == *peer => (MessageType::Chat, &archive.owner),
         Some(peer) => (MessageType::Chat, peer),
     };
@@ -165,6 +166,8 @@ async fn delete_direct(call: CommandContext, OneMessage { place, id }: OneMessag
     };
     Ok(match retract.await {
         Ok(_) => removed.into(),
+        // A temporary failure is returned, so that the caller retries. After any other, the removal still counts as
+        // done.
         Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),
         Err(error) => {
             notice!("message-removed-silently", "Removed the message, but told no client: {rest}", rest = error.notice)

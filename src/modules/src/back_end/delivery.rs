@@ -18,7 +18,7 @@ use super::sender;
 /// For this long after the first attempt, a repeat relies on the shards' deduplication window, which also completes an
 /// interrupted delivery. A later repeat searches the message store first.
 const DEDUPLICATED_MS: u64 = 30_000;
-/// The allowance for the routers' clocks in that search.
+/// How far the routers' clocks may differ. A search of the message store starts this long before the first attempt.
 pub(super) const CLOCK_SKEW_MS: u64 = 300_000;
 
 /// One attempt to send a message.
@@ -100,8 +100,8 @@ impl Attempt {
         if error.kind == ErrorKind::Unavailable {
             return Err(unknown_outcome(error));
         }
-        // Filters and rate limits come before deduplication, so they can refuse the copy of a message that another
-        // attempt has delivered.
+        // Filters and rate limits run before deduplication, so they can refuse this attempt although an earlier attempt
+        // has delivered the same message. In that case the message is in the recipient's store, and counts as sent.
         if self.is_stored(call, recipient).await? {
             return Ok(());
         }

@@ -129,7 +129,8 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     builder.add(&archive.load(carried_corrections).await?);
     let batch_size = paging.fetch_limit().clamp(64, 250) as u32;
     let query = StoredQuery { before: Some(builder.before), ..archive.query(batch_size) };
-    // The scan reaches twice as far as an edit can, because an edit at the end of the page still needs its original.
+    // A scan stops at a limit on messages and bytes, and a correction can be up to one such limit away from its
+    // original. The limit is doubled, so that a correction at the end of the page still finds its original.
     let mut scan = Scan::new(query).doubled();
     while !builder.is_complete()
         && let Some(batch) = scan.next(call.database(), &archive.owner).await?

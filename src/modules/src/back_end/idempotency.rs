@@ -1,6 +1,8 @@
-//! Idempotency keys. The first attempt stores the message's id under the key before it sends anything. Each repeat
-//! sends the message with that id, unless an attempt has succeeded, and the shards deduplicate it. So attempts need no
-//! lock, and a dead router blocks no key.
+//! Makes all requests with the same idempotency key send only one message. The first attempt stores the message's id
+//! under the key before it sends anything. Each repeat sends the message with that id, unless an attempt has succeeded,
+//! and the shards deduplicate it. So attempts need no lock, and a dead router blocks no key.
+//!
+//! The *holder* of a key is the stored record of the request that has taken it.
 
 use std::time::Duration;
 
@@ -45,6 +47,8 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
         message = draft.to_message(&attempt.message_id, &call.engine())?;
     }
     let outcome = attempt.run(call, message).await;
+    // An attempt that may have delivered the message is never ended. The key then stays taken, so that a repeat uses
+    // the same message id.
     let is_outcome_known = outcome.is_ok() || !attempt.may_have_delivered;
     if is_outcome_known {
         call.database().end_keyed_attempt(&holder, outcome.is_ok()).await?;

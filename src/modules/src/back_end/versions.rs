@@ -11,7 +11,8 @@ use vesta_xmpp::{Element, ns};
 
 use crate::retraction::is_retracted_correction;
 
-/// Keeps a cursor short enough for a URL. The newest correction of each message has priority.
+/// The most corrections that a cursor carries, which keeps it short enough for a URL. The newest correction of each
+/// message has priority.
 const CARRIED_MAX: usize = 200;
 
 /// A message and its corrections.

@@ -15,7 +15,7 @@ use crate::entity::mediated_sender;
 use crate::strangers::{has_conversation, has_directed_presence};
 
 pub(crate) const REFUSAL_TEXT: &str = "Your address is on a block list that this server uses.";
-/// How long a router uses its copy before it compares the versions.
+/// How long a router uses its cached lists before it compares their versions with the stored ones.
 const CACHE_LIFETIME_MS: u64 = 1_000;
 
 /// The module for shared block lists.
@@ -28,6 +28,7 @@ pub(crate) struct BlockLists {
 
 #[derive(Default)]
 struct Cache {
+    /// When the versions were last compared, in milliseconds since 1970.
     checked_at: u64,
     /// Each list's version and entries, by its name.
     lists: BTreeMap<String, (String, Entries)>,

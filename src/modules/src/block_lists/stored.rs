@@ -1,4 +1,5 @@
-//! A list's address, entries and status. A host's lists are values of one entity at a domain that is never served.
+//! A list's address, entries and status. The store keeps values only for accounts and service entities. So a host's
+//! lists are stored as the values of a placeholder entity, whose domain `block-lists.invalid` is never served.
 
 use std::collections::BTreeSet;
 

@@ -25,7 +25,8 @@ const RETRY_INTERVAL_MS: u64 = 60_000;
 const SETTINGS_DELAY_MS: u64 = 5_000;
 const ENTRIES_MAX: usize = 100_000;
 const PAGE_SIZE: usize = 250;
-/// The requests of a fetch, in order. Some services would create a further subscription for each `subscribe`.
+/// The requests of a fetch, in order. It first asks for the existing subscriptions, and subscribes only if there is
+/// none, because some services create a further subscription for each `subscribe`.
 const STEPS: [&str; 3] = ["subscriptions", "subscribe", "items"];
 
 pub(super) fn register(sources: Vec<Source>, hooks: &mut Hooks) {
@@ -127,7 +128,8 @@ impl Subscriber {
         let earlier_fetch = self.fetches().insert(source.name(), Fetch::default());
         let was_unanswered = earlier_fetch.is_some();
         if was_unanswered && !is_forced {
-            // Prosody 13 drops a stanza that exceeds the limit which its peer has announced.
+            // The text mentions the size, because Prosody 13 silently drops a response that exceeds the limit which its
+            // peer has announced.
             let problem = format!(
                 "the service has not answered. It may be unreachable, or its answer may be larger than \
                  {RESPONSE_BYTES_MAX} bytes"

@@ -51,7 +51,8 @@ struct Validity {
     started: u64,
     /// The number of the last catch-up that has succeeded.
     finished: u64,
-    /// The number of the first catch-up after the last invalidation.
+    /// The number of the first catch-up after the last invalidation. An invalidation follows a change to the database
+    /// that bypassed the routers, such as an import.
     required: u64,
     /// The leadership in which each shard has caught up.
     checked_leaderships: HashMap<u32, Fence>,
@@ -83,8 +84,9 @@ fn current_second(context: &Context<'_>) -> u64 {
 }
 
 impl GroupCache {
-    /// A host's groups for a command, which must read the changes that concern it. While the module is disabled,
-    /// members change without a new version, so each command starts with an empty copy.
+    /// A host's copy for an administration command. The copy may be outdated, so the command must reload the groups
+    /// that it uses. While the module is disabled, a group's members change without a new version of the group, so each
+    /// command then gets a new, empty copy.
     pub(super) fn for_command(engine: &Engine, host: &str) -> Arc<HostGroups> {
         engine.group_source::<Self>(host).unwrap_or(&Self::default()).host(host)
     }
@@ -142,7 +144,7 @@ impl GroupCache {
         Ok(groups.iter().any(|it| names.contains(&it.name)))
     }
 
-    /// A local account's current view.
+    /// A local account's current view: the groups that it sees in its roster, and those whose members see it.
     pub(super) async fn view(&self, context: &Context<'_>, account: &BareJid) -> Result<Arc<View>, StoreError> {
         self.current_of(context, account.domain()).await?.query(context, |it| it.view_of(account)).await
     }
@@ -228,6 +230,8 @@ impl HostGroups {
                 return Ok(());
             }
             validity.started += 1;
+            // After an invalidation the log is of no use. Without a position, the store reports that all groups may
+            // have changed.
             if validity.is_valid() { validity.position.clone() } else { None }
         };
         let changes = store.group_changes(&service_domain(&self.host), since.as_ref()).await?;

@@ -1,5 +1,6 @@
 //! The records of changes to a group and to the bookmarks. A record is stored in the transaction that makes its change,
-//! until the change is published. A router that has the previous version uses it to read only the difference.
+//! until the change is published. A router that has cached the previous version uses the record to read only the
+//! difference.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -90,7 +91,8 @@ impl PendingBookmarks {
         store_pending(self)
     }
 
-    /// The list after the last edit, if `known` is the one before it.
+    /// Applies the last edit to the cached list `known`. `None` if no edit is recorded, or if it was made to another
+    /// version of the list.
     pub(super) fn apply_to(mut self, known: &BookmarkList) -> Option<BookmarkList> {
         let edit = self.latest.pop()?;
         if edit.from != known.version_text() {

@@ -40,6 +40,7 @@ impl IqHandler for AdminRequestHandler {
         if matches!(request, Request::Forget { .. }) && context.account.is_known_missing() {
             context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
         }
+        // A rename or a removal continues after the account has ceased to exist under this name.
         let needs_account = !matches!(request, Request::RunRenameStep { .. } | Request::FinishRemoval {});
         if needs_account && context.account.jid.local().is_some() && !context.account_exists().await? {
             return Err(Condition::ItemNotFound.into());
@@ -106,7 +107,8 @@ fn provisioning_response(outcome: Result<(), ProvisioningRefusal>) -> IqAnswer {
     Err(StanzaError::new(Condition::Conflict).with_text(text))
 }
 
-/// Reports why a login with `provider`'s token would not simply succeed. The answer is empty if it would.
+/// Reports whether a login with `provider`'s token would be refused, or would take the account over. The answer is
+/// empty if the login would succeed and take nothing over.
 async fn check_login(context: &mut Context<'_>, provider: &str, issued_at: Option<Timestamp>) -> IqAnswer {
     if app_tokens::is_revoked(context, issued_at).await? {
         return Ok(Some(LoginCheck::Revoked.encode()));

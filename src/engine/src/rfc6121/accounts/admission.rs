@@ -77,10 +77,13 @@ async fn try_admit_login(
             _ => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
         }
     }
+    // No external provider has claimed the user, so record the account as internal. This keeps a provider from taking
+    // it over later.
     if is_internal && access.owning_provider().is_none() {
         ownership::mark_internally_owned(context).await?;
     }
     let provider = identity.as_ref().map_or(INTERNAL_PROVIDER, |identity| identity.provider.as_str());
+    // The client's user agent (SASL2) identifies its device. Guests have no devices.
     if let Some(agent) = attempt.agent.as_ref()
         && provider != ANONYMOUS_PROVIDER
     {
@@ -173,6 +176,7 @@ async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password
 /// Derives all verifiers from a password that has just been accepted, if the account lacks any.
 async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let count = stored_verifiers(context).await?.len();
+    // An account without verifiers has lost its password since the first step, and must not get it back.
     if count == 0 || count == SCRAM_HASHES.len() {
         return Ok(());
     }

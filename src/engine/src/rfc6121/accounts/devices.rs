@@ -198,6 +198,7 @@ impl Context<'_> {
         for session in self.sessions().iter().filter(|session| SessionLogin::from_session(session).device == id) {
             let error =
                 StreamError::new(StreamCondition::NotAuthorized).with_text("This device's access has been revoked.");
+            // The session that has asked for the revocation is closed only after it has got its response.
             if self.session.is_some_and(|own| own.key == session.key) {
                 self.close_error = Some(error)
             } else {
@@ -210,6 +211,7 @@ impl Context<'_> {
 
 async fn save_devices(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), StoreError> {
     let value = Element::new("", DEVICES_KEY).with_children(devices.iter().map(Device::to_element)).to_bytes("");
+    // The cache stays empty if the write fails, because a failed write may still have committed.
     context.account.forget_cached::<Devices>();
     context.write(vec![Change::DataPut { key: DEVICES_KEY.into(), value }]).await?;
     context.account.cache(Devices(devices));
@@ -260,6 +262,7 @@ fn issue_token(
     Token { secret: token_secret(key, token), expiry: DateTime::from_unix_ms(expires_at_ms) }
 }
 
+/// The time at which a token that is issued now expires, in milliseconds since 1970.
 fn expiry_time(context: &Context<'_>, lifetime: Duration) -> u64 {
     context.now().0.saturating_add(lifetime.as_millis().try_into().unwrap_or(u64::MAX))
 }
@@ -353,6 +356,7 @@ pub(super) async fn log_in_with_token(
         attempt.account.clone(),
         fast::server_proof(&token_secret(&key, &used_token), &proof.binding).expose().to_vec(),
     );
+    // With `proof.invalidate`, the client asks to end the token after this login, so it gets a new one only on request.
     let is_rotation_due = !used_token.can_skip_rotation(now) && !proof.invalidate;
     // The mechanism of the new token, if the device gets one.
     let rotation = match attempt.token_request {

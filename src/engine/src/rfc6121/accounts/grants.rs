@@ -1,10 +1,11 @@
 //! Revokes what other accounts and service entities (such as rooms) have granted to a removed account, so that the next
 //! account of its name inherits nothing (T37).
 //!
-//! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store
-//! finds the holders by an index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes
-//! the grants that are left. So a module needs no code for this, and the rule also holds while the module is disabled.
-//! Only [bans](crate::hooks::Hooks::add_ban_predicate) stay.
+//! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The account or
+//! entity that stores a grant is its *holder* (`grantor` in the store's types). The store finds the holders by an
+//! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left.
+//! So a module needs no code for this, and the rule also holds while the module is disabled. Only
+//! [bans](crate::hooks::Hooks::add_ban_predicate) stay.
 
 use std::collections::BTreeSet;
 
@@ -104,6 +105,7 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
     }
     let hooks = context.hooks;
     let flow = hooks.grantee_removed.run(context, &mut GranteeRemoved { account: grantee.clone() }).await;
+    // A module could not revoke its grants. The error keeps the removal pending, so it is retried.
     if matches!(flow, Flow::Reject(_)) {
         return Err(OutcomeUnknown.into());
     }
@@ -116,6 +118,7 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
         }
     }
     if !removals.is_empty() {
+        // The modules' caches and the filter rules may contain the deleted values.
         context.account.clear_module_caches();
         context.account.filter_rules = None;
         context.write(removals).await?;

@@ -26,6 +26,7 @@ pub(crate) async fn answer_sasl_question(
     question: CredentialQuery,
     ports: &dyn Ports,
 ) -> (CredentialAnswer, Option<CredentialGeneration>) {
+    // The stored verifiers alone cannot decide if the host stores no passwords, or has an external provider check them.
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
         return (CredentialAnswer::Denied(SaslCondition::NotAuthorized), None);
     }

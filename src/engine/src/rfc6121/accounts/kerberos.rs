@@ -1,6 +1,6 @@
-//! Decides whether a Kerberos principal may use the account of its name. Kerberos's provider link records that the
-//! principal is the account's user. It makes Kerberos no owner, so a stored password keeps working, and a directory can
-//! take the account over.
+//! Decides whether a Kerberos principal may use the account of its name. A stored value of the account, its *provider
+//! link* for Kerberos, records that the principal is the account's user. The link does not make Kerberos the account's
+//! owning provider, so a stored password keeps working, and a directory can take the account over.
 
 use vesta_xmpp::sasl::SaslCondition;
 
@@ -10,7 +10,8 @@ use crate::data::access::{AccountAccess, KERBEROS_PROVIDER};
 use crate::data::identity::DirectoryLookup;
 use crate::data::provider::Outcome;
 
-/// Creates and links the account if necessary. Returns why the login fails, if it does.
+/// Creates and links the account if necessary. Returns why the login fails, if it does. `lookup` is the directory's
+/// answer about the user, or `None` if the host has no directory.
 pub(super) async fn open_account(
     context: &mut Context<'_>,
     lookup: Option<&DirectoryLookup>,
@@ -49,6 +50,7 @@ fn refusal_reason(
     is_outside_directory: bool,
 ) -> Option<&'static str> {
     if let Some(access) = access {
+        // An external provider owns the account, and `open_account` has already applied the directory's answer.
         if access.is_external() {
             return None;
         }
@@ -58,6 +60,8 @@ fn refusal_reason(
                 "a user has registered the account; if it is the same user, run `vesta ctl user set-provider ACCOUNT kerberos`",
             );
         }
+        // An equal name alone must not give a principal an administrator's rights, so such an account must be linked
+        // already.
         let has_rights = access.has_role || is_privileged;
         let is_linked = access.provider_link(KERBEROS_PROVIDER).is_some();
         if has_rights && !is_linked {

@@ -2,6 +2,9 @@
 //!
 //! A password is stored only as SCRAM verifiers (T17), one per hash function. Replacing it ends the access that it
 //! granted (T20).
+//!
+//! A removal has two steps. `remove` deletes the account and records the removal as *pending*. `finish_removal` then
+//! revokes what others have granted to the account, which frees its name.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,6 +74,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     if !is_released {
         return Err(AccountError::Exists);
     }
+    // A write that fails may still have committed, so the account's existence is unknown until the store confirms it.
     context.account.reset(EXISTENCE_UNKNOWN);
     let store = ports.store();
     let name = &context.account.jid;
@@ -84,6 +88,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     let created = ports.yield_if_fenced(created);
     context.login_cache.invalidate(&context.account.jid);
     let created = created?;
+    // The account exists in both cases: `created` is `false` only if it existed before.
     context.account.reset(KNOWN_TO_EXIST);
     if !created {
         return Err(AccountError::Exists);
@@ -97,12 +102,12 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     Ok(())
 }
 
-/// Ends the sessions of a new account that the database has lost. A rollback goes unnoticed if it loses only the last
-/// moment's writes.
+/// A timer that checks whether a new account still exists, and ends its sessions if the database has lost it. The
+/// cluster's own detection of database rollbacks misses one that loses only the most recent writes.
 struct CreationCheck;
 
 impl CreationCheck {
-    /// Longer than a write stays unknown to the detection of rollbacks.
+    /// After this time, the cluster's detection of rollbacks would notice the loss of the account's creation.
     const DELAY: Duration = Duration::from_secs(3);
 
     fn schedule(context: &mut Context<'_>) {
@@ -166,6 +171,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     }
     // The resets below drop the filter rules, which must still apply to the account's last presence.
     let rules = context.account.filter_rules.take();
+    // A write that fails may still have committed, so the account's existence is unknown until the store confirms it.
     context.account.reset(EXISTENCE_UNKNOWN);
     let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
     context.login_cache.invalidate(&context.account.jid);
@@ -253,6 +259,8 @@ pub(super) async fn is_name_retired(context: &mut Context<'_>) -> Result<bool, A
     Ok(false)
 }
 
+/// Reports the removal to the name guards, which keep the next owner of a name from inheriting the rights that settings
+/// grant to that name.
 async fn notify_name_guards(context: &Context<'_>) -> Result<(), AccountError> {
     for guard in &context.hooks.name_guards {
         guard.release(&context.account.jid).await?;

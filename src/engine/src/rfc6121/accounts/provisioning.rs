@@ -1,4 +1,6 @@
-//! Creates, updates and disables the accounts of a provider's users.
+//! Creates, updates and disables the accounts of an external identity provider's users. Each account stores a *provider
+//! link*: the provider's id of the user, a stamp that changes with the password, and a hash of the profile. Comparing
+//! the stored link with the new one shows what has changed.
 
 use vesta_xmpp::{Element, ns};
 
@@ -152,6 +154,7 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
     let empty = Element::new(ns::VCARD, "vCard");
     let is_set = false;
     let mut card = match admin_handler::run_iq_as_owner(context, is_set, &empty).await {
+        // After a temporary error, starting from an empty vCard would overwrite the user's other fields.
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
             return Err(OutcomeUnknown.into());
         }
@@ -161,6 +164,7 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
     for (path, value) in &identity.profile {
         set_vcard_field(&mut card, path, value);
     }
+    // The marker makes the vCard module hide the contact details that an app has set from other users.
     if identity.provider == "jwt" {
         card.push(crate::data::identity::app_marker());
     }

@@ -1,5 +1,7 @@
 //! The shard leaders' [steps](RenameStep) of a rename. The administration layer sends them in order, so no account
 //! waits for another.
+//!
+//! A *holder* is an account or service entity whose roster or values contain the old address.
 
 use vesta_requests::Encoded;
 use vesta_xmpp::stanza_error::Condition;
@@ -20,8 +22,9 @@ use crate::data::store::{Change, StoreError};
 use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::filter;
 
-/// Runs one step in the current account or service entity. `holder` is set if the step is instead for an address that
-/// has no leader. The answer is `Busy` if the account is not drained yet, and empty otherwise.
+/// Runs one step in the current account or service entity. `holder` is set if the step is instead for a holder that has
+/// no leader, because its domain is not served. The answer is `Busy` if the account is not drained yet, and empty
+/// otherwise.
 pub(super) async fn run_step(
     context: &mut Context<'_>,
     StepOf(rename, step): StepOf,
@@ -32,6 +35,8 @@ pub(super) async fn run_step(
     let is_new = context.account.jid == rename.new;
     // A rename is pending from the account's move until the rename is complete.
     let is_pending = pending.is_some();
+    // Logins are blocked only until `Adopt` and `Resubscribe` have run. A late copy of either step must do nothing,
+    // because it would end the sessions or subscriptions that the user has begun since.
     let blocks_login = pending.is_some_and(|pending| pending.blocks_login);
     match step {
         RenameStep::Drain if is_old => {
@@ -41,6 +46,7 @@ pub(super) async fn run_step(
         }
         RenameStep::Move if is_old && !is_pending => move_account(context, &rename).await?,
         RenameStep::Adopt if is_new && blocks_login => {
+            // The cache may still say that no account has the new name.
             context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
             revocation::revoke_derived_credentials(context, RevocationCause::Owner).await?;
         }
@@ -87,6 +93,7 @@ async fn move_account(context: &mut Context<'_>, rename: &Rename) -> Result<(), 
     }
     changes.extend(context.former_name_change().await?);
     let ports = context.ports;
+    // A write that fails may still have committed, so the account's existence is unknown until the store confirms it.
     context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
     let moved = ports.yield_if_fenced(ports.store().begin_rename(ports.fence(), rename, changes, ports.now()).await);
     context.invalidate_access();
@@ -123,6 +130,7 @@ async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result
         context.write(changes).await?;
     }
     if is_account {
+        // The filter rules are loaded again, because the changes above may have dropped them.
         filter::load(context).await?;
         let items = Vec::from_iter(context.roster().await?.items().flat_map(|item| replacement_items(item, rename)));
         for item in items {
@@ -152,6 +160,7 @@ async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Renam
 /// The changes that move a holder's grants and bans to the new address, and apply the modules' rewriters.
 async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<Vec<Change>, StoreError> {
     let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
+    // A service can declare that only its grants need rewriting, which saves reading all values of its entities.
     let reads_only_grants = hooks.domains_renaming_only_grants.iter().any(|domain| domain == holder.domain());
     let before = StoredValues::from_iter(if reads_only_grants {
         context.store().data_granted_to(holder, &rename.old).await?
@@ -183,13 +192,14 @@ fn replacement_items(item: &RosterItem, rename: &Rename) -> Vec<RosterItem> {
             RosterItem { contact, pending_in: request.or_else(|| item.pending_in.clone()), ..item.clone() },
             RosterItem::new(item.contact.clone()),
         ],
+        // The contact is someone else, but its stored subscription request is addressed to the old name.
         (None, pending_in @ Some(_)) => vec![RosterItem { pending_in, ..item.clone() }],
         (None, None) => Vec::new(),
     }
 }
 
-/// Ends the old address's subscriptions with other servers and components. The new address asks for those that the
-/// account had, and pre-approves those that it gave.
+/// Ends the old address's subscriptions with other servers and components. The new address asks to subscribe to the
+/// contacts to which the account was subscribed, and pre-approves the contacts who were subscribed to it.
 async fn resubscribe(context: &mut Context<'_>, rename: &Rename) -> Result<(), StoreError> {
     filter::load(context).await?;
     let routes = context.routes;

@@ -69,6 +69,7 @@ pub(crate) async fn increment_credential_generation(
     change: AccessChange,
 ) -> Result<(), AccountError> {
     let ports = context.ports;
+    // The account caches the set of its stored keys, which must have a new key before that is written.
     context.account.record_added_keys(&change.value_changes);
     let raised = ports.yield_if_fenced(
         ports.store().increment_credential_generation(ports.fence(), &context.account.jid, change).await,

@@ -137,6 +137,8 @@ async fn check_password(
     let (outcome, is_complete) = policy.check_password_with_providers(owner, account, password, internal).await;
     if matches!(outcome, Outcome::Accepted(None)) {
         verified.generation = generation;
+        // `is_internal` protects the account against a takeover by another password provider, so it is needed only if
+        // there is one. A provider that has not answered may still know the user.
         verified.is_internal = has_other_providers && is_complete;
     }
     outcome

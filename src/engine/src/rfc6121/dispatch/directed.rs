@@ -13,8 +13,8 @@ use crate::data::ports::Sessions;
 use crate::data::session::{DIRECTED_PRESENCE_RECIPIENTS_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
-/// The maximum total size of each thousand directed presence recipients that a session may have. The list is replicated
-/// through Raft.
+/// The maximum total size of a session's directed presence recipients, for each thousand recipients that its limit
+/// allows. The list is replicated through Raft.
 const RECIPIENT_JIDS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one recipient.
@@ -31,6 +31,7 @@ pub(super) async fn send_available(
         context.ports.change(&context.account.jid, session.key, change).await?;
     }
     let mut stanza = stanza.clone();
+    // Presence to a service carries the sender's account id, so that joining a room needs no query.
     if context.routes.kind(to.domain()) == Some(DomainKind::Service) {
         context.account.sender_stamp.apply(Arc::make_mut(&mut stanza));
     }
@@ -40,6 +41,7 @@ pub(super) async fn send_available(
 
 /// Fails if `to` would take the session's directed presence recipients past their limit in number or in total size.
 async fn check_recipient_limit(context: &Context<'_>, session: &Session, to: &Jid) -> Result<(), StanzaError> {
+    // Joining a room is directed presence, so the account's limit on joined rooms covers all recipients.
     let own_limit = context.limits_of(&context.account.jid).await?.joined_rooms;
     let limit = own_limit.map_or(DIRECTED_PRESENCE_RECIPIENTS_MAX, |limit| limit as usize);
     let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
@@ -70,6 +72,7 @@ pub(crate) async fn remove_recipient_on_error(context: &mut Context<'_>, stanza:
     if stanza.kind != StanzaType::Presence(PresenceType::Error) {
         return;
     }
+    // Only an error that goes to exactly one session shows whose directed presence has failed.
     let ([session], Some(from)) = (targets.as_slice(), &stanza.from) else { return };
     // Keep the recipient after a temporary error: a room sends one to a user who may already be an occupant
     // (XEP-0045 §7.14).

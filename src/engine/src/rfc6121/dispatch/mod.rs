@@ -113,6 +113,7 @@ async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     if matches!(stanza.kind, StanzaType::Message(_)) {
         return message::handle_inbound(context, stanza).await;
     }
+    // A signal between the server's own modules travels as an IQ result, and is not delivered to clients.
     if stanza.kind == StanzaType::Iq(IqType::Result) {
         let was_signal = receive_signal(context, &stanza).await;
         if was_signal {
@@ -156,6 +157,7 @@ async fn apply_delivery_rules(context: &mut Context<'_>, stanza: Arc<Envelope>) 
         DeliveryAction::Subscription => Box::pin(subscribing::handle_inbound(context, &stanza)).await,
         DeliveryAction::Probe => presence::probe(context, &stanza, &sessions).await,
         DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        // The first two actions apply only to messages, which never come here.
         DeliveryAction::StoreOffline | DeliveryAction::TreatAsBareJid | DeliveryAction::Ignore => {}
     }
 }
@@ -205,6 +207,7 @@ pub(crate) async fn continue_after_write(
         (AfterWriteStep::Repaired(changes), outcome) => {
             Box::pin(repair::finish_attempt(context, &changes, outcome.is_ok())).await
         }
+        // The account's other sessions got their copies when the message was routed.
         (AfterWriteStep::DeferredCopyStored { .. }, _) => {}
         (AfterWriteStep::SentQueued { stanza }, _) => copy::notify_sent(context, stanza).await,
         // Results and errors are delivered out of order instead of refused, because they cannot be bounced.
@@ -342,7 +345,8 @@ async fn handle_for_server(context: &mut Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// Reroutes or bounces a stanza whose session ended without receiving it.
+/// Reroutes or bounces a stanza whose session ended without receiving it. `is_last_copy` says that every other session
+/// to which the stanza was sent has also ended without receiving it.
 pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if crate::data::roster::is_server_push(&stanza) {
         return;

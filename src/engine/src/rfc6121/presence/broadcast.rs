@@ -1,5 +1,8 @@
 //! Broadcasts presence without `to` (RFC 6121 §4.2, §4.4, §4.5) to all subscribers and to the account's available
 //! resources, including the sender.
+//!
+//! Presence also goes to the account's *viewers*: the users who see it in a shared roster group, without a
+//! subscription.
 
 use std::sync::Arc;
 
@@ -94,8 +97,9 @@ fn probe_contacts(context: &Context<'_>, session: &Session) {
         .cloned()
         .collect();
     context.ports.fan_out_request(probe, contacts);
-    // The flag `MAYBE_APPLIED` keeps a member who has just left the shared roster group from answering the probe with
-    // `unsubscribed`.
+    // The members of the shared roster groups get a second probe, marked `BULK`. A member who has just left the group
+    // would deny that probe with `unsubscribed`. A probe that is flagged as a retransmission (`MAYBE_APPLIED`) is never
+    // denied, so this one has that flag too.
     let probe = Envelope {
         flags: Flags::BULK | Flags::MAYBE_APPLIED,
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))

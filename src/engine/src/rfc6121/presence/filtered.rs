@@ -1,4 +1,6 @@
-//! Corrects presence on both sides when an account's filters change.
+//! Corrects presence in both directions when an account's filters, such as its block list, change. For each peer, it
+//! compares the decisions of the old and the new rules. The peers include the *viewers*: users who see the account in a
+//! shared roster group, without a subscription.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,6 +46,7 @@ fn update_outbound_presence(context: &Context<'_>, before: &RuleSet) {
             update_peer(context, before, &session, recipient, is_subscriber);
         }
     }
+    // If the whole domain sees the account, the accounts that were not checked above are updated together.
     if groups.is_public() {
         let told = roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers).chain([&*account.jid]);
         update_domain(context, before, &Vec::from_iter(told.cloned()));

@@ -29,6 +29,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
 
 /// Answers a probe from a sender that may not see the account's presence.
 fn answer_unauthorized(context: &Context<'_>, account: BareJid, probe: &Envelope, from: &Jid, sessions: &Sessions) {
+    // `MAYBE_APPLIED` marks a retransmitted probe, which may be older than the sender's current subscription state.
     let may_be_stale = probe.flags.has(Flags::MAYBE_APPLIED);
     if !may_be_stale {
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
@@ -39,13 +40,16 @@ fn answer_unauthorized(context: &Context<'_>, account: BareJid, probe: &Envelope
     // such as the unavailable presence that ends a subscription.
     let has_directed_presence =
         sessions.iter().any(|session| session.directed.iter().any(|to| to.bare_str() == from.bare_str()));
+    // Unavailable presence would cancel the directed presence that the sender has got. A probe to the members of shared
+    // groups (`BULK`) is never answered with unavailable presence.
     if !has_directed_presence && !probe.flags.has(Flags::BULK) {
         let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
         send_filtered(context, unavailable.with_from(account).with_to(from.clone()));
     }
 }
 
-/// Answers a probe that went to the members of shared groups. Unavailable resources send no answer.
+/// Answers a probe that went to the members of shared groups, which the flag `BULK` marks. Unavailable resources send
+/// no answer.
 fn answer_group_member(context: &Context<'_>, from: &Jid, sessions: &Sessions) {
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
         let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };

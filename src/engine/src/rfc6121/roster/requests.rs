@@ -169,6 +169,7 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
     let limit = context.settings.roster_items_max.max(BUDGETED_ITEMS_MIN).saturating_mul(AVERAGE_ITEM_BYTES);
     let roster = context.account.roster(context.ports).await?;
     let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
+    // A change that does not grow the item is allowed even if the roster is over its limit.
     if size(item) <= before {
         return Ok(());
     }

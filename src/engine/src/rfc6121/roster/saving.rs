@@ -34,6 +34,7 @@ pub(crate) struct RosterPush(Option<Jid>);
 /// # Errors
 /// The store failed. Nothing is changed.
 pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Result<RosterPush, StoreError> {
+    // The later roster push merges the item with the shared roster groups, and reads them from the cache.
     groups::load(context).await?;
     let ports = context.ports;
     let account = context.account.jid.clone();
@@ -52,6 +53,7 @@ pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Re
     };
     let written = ports.store().write(ports.fence(), &account, vec![change]).await;
     if let Err(error) = ports.yield_if_fenced(written) {
+        // The write may have committed despite the error, so the cached roster cannot be trusted.
         context.account.invalidate_roster();
         return Err(error);
     }

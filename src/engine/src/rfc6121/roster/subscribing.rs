@@ -81,6 +81,7 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, to: &Jid, stanza:
     }
     push.send(context);
     send_presence_for_transition(context, &contact, State::from_item(&before), next);
+    // The first copy may have changed the state without sending the presence that follows from the change.
     if forward == ShouldForward::No && may_have_forwarded {
         resend_presence_for_state(context, &contact, next);
     }
@@ -98,6 +99,7 @@ fn item_after_outbound(before: &RosterItem, request: Request, forward: ShouldFor
     item.set_state(next, Bytes::new);
     match (request, forward) {
         (Request::Subscribe, _) | (Request::Subscribed, ShouldForward::Yes) => item.listed = true,
+        // An approval without a pending request is a pre-approval (§3.4).
         (Request::Subscribed, ShouldForward::No) if !next.is_contact_subscribed() => {
             item.approved = true;
             item.listed = true;
@@ -225,6 +227,8 @@ async fn handle_state_change(
     deliver(context, &interested, Arc::new(stanza));
     push.send(context);
     send_presence_for_transition(context, &contact, before, next);
+    // The stanza is a retransmission. Its first copy may have ended the contact's subscription without sending
+    // unavailable presence.
     if forward == ShouldForward::No && request == Request::Unsubscribe {
         resend_presence_for_state(context, &contact, next);
     }
@@ -259,6 +263,7 @@ pub(super) fn send_presence_for_transition(context: &Context<'_>, contact: &Bare
         (false, true) => {
             send_presence_to(context, contact);
         }
+        // A former subscriber who still sees the account in a shared roster group keeps getting its presence.
         (true, false) if !groups::cached_groups(context).is_viewer(contact) => send_unavailable_to(context, contact),
         _ => {}
     }

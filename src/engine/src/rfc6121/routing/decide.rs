@@ -161,7 +161,8 @@ pub(super) enum OfflineDecision {
     BacklogFull(StanzaError),
 }
 
-/// The most messages that wait in the store for sessions that are behind (P7).
+/// The most messages that wait in the store for sessions that are *behind*: their clients read more slowly than
+/// messages arrive (P7).
 const BACKLOG_MESSAGES_MAX: u64 = 100_000;
 
 /// Whether a message waits in the account's store while its sessions are behind. Any other stanza stays in their

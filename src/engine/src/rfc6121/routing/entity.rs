@@ -1,4 +1,5 @@
-//! Sends the stanzas of a service's entities, such as rooms, in order with the entity's stored messages.
+//! Sends the stanzas of a service's entities, such as rooms, in order with the entity's stored messages. In this file,
+//! `cause` is the inbound stanza that has made the entity send something, such as an occupant's message to the room.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! Sends an entity's [feed](crate::feed), and delivers it in a subscriber's account. Nothing is stored, copied or
-//! bounced there.
+//! Sends an entity's [feed](crate::feed), and delivers it in a subscriber's account. A feed is the messages that a
+//! service entity, such as a room, stores once and sends to subscribed accounts. The subscriber's account does not
+//! store, copy or bounce them.
 
 use std::sync::Arc;
 

@@ -38,6 +38,7 @@ pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Directi
 /// A stanza passes if one of the sessions that it goes to allows it. Without such sessions, the account's rules decide.
 fn evaluate_for_recipients(context: &Context<'_>, rules: &RuleSet, stanza: &Envelope) -> FilterDecision {
     let sessions = match stanza.kind {
+        // The delivery rules select no session for a subscription request, so all sessions are considered.
         StanzaType::Presence(PresenceType::Subscribe) => context.sessions(),
         _ => {
             let (_, selected) = select_sessions(context, stanza);

@@ -93,6 +93,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, mut stanza: Arc<En
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return deliver_groupchat(context, stanza, action, &targets).await;
     }
+    // A private message from a room names its real author, whom only the stored copy may show.
     let author = audit::take_author(&mut stanza);
     let was_queued_by_earlier_leader = is_stored(&stanza) || stanza.flags.has(Flags::SESSION_COPY);
     if was_queued_by_earlier_leader {
@@ -161,6 +162,8 @@ async fn deliver_groupchat(
 /// Reroutes a message that an earlier leader had queued for a session. The sender may also have retransmitted the
 /// message, so this leader may have handled it already. In that case nothing happens.
 async fn reroute_unless_handled(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    // Only a message with an ingress id, which identifies the client's frame, can have been retransmitted by its
+    // sender.
     let may_be_duplicate = context.ports.ingress().is_some();
     if may_be_duplicate {
         let was_handled = store::check_and_mark_handled(context, &stanza).await;
@@ -362,7 +365,7 @@ pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelo
 }
 
 /// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other
-/// sessions.
+/// sessions. `is_last_copy` says that all those sessions have also ended without receiving it.
 pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // The client can fetch the message from the room's archive.

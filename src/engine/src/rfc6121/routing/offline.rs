@@ -1,5 +1,8 @@
-//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3).
-//! Messages for sessions that are behind wait in the same way.
+//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3). To
+//! *flush* is to send the stored offline messages to the sessions. Messages for sessions that are *behind*, because
+//! their clients read too slowly, wait in the store in the same way.
+//!
+//! The order is kept in these cases:
 //!
 //! - a message goes to a resource without presence: its sender's offline messages to the same full JID are sent first
 //! - a session becomes available during writes: the writes complete, then everything is read from the store
@@ -65,7 +68,8 @@ pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) ->
         return false;
     }
     let recipients = recipient_keys(context, stanza);
-    // A hibernating session's chat is replicated, but its notifications are not.
+    // A hibernating session is detached and stays resumable for days. The chat messages in its queue are replicated,
+    // but notifications (headlines) are not, so they wait in the store.
     let are_asleep =
         is_notification && !recipients.is_empty() && recipients.iter().all(|key| context.ports.is_hibernating(*key));
     (are_asleep || context.ports.are_behind(&recipients)) && !is_flush_suspended(context)
@@ -241,7 +245,8 @@ fn is_flush_suspended(context: &Context<'_>) -> bool {
     context.sessions().iter().any(|it| it.slots.get(Slot::FETCHES_OFFLINE_MESSAGES).is_some())
 }
 
-/// Gives the other sessions the offline messages that an ended session has kept from them.
+/// Schedules a flush for the remaining sessions if the ended session had suspended it by fetching offline messages
+/// itself (XEP-0013).
 pub(crate) fn session_ended(context: &mut Context<'_>, session: &Session) {
     if session.slots.get(Slot::FETCHES_OFFLINE_MESSAGES).is_some() && context.session_count() > 0 {
         schedule_flush(context);
@@ -256,8 +261,8 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// An offline message as clients get it. `None` if it is corrupt. Needs the message store's state and the former
-    /// names.
+    /// An offline message as clients get it. `None` if it is corrupt. The caller must have loaded the message store's
+    /// state and the account's names from before any rename.
     pub fn parse_offline_message(&self, message: &StoredMessage) -> Option<Envelope> {
         let Some(mut stanza) = self.parse_stored_message(self.ports.archive_ids(), message) else {
             tracing::error!(account = %self.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");

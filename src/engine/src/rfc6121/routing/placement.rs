@@ -10,7 +10,7 @@ use super::decide::{OfflineDecision, RecipientState};
 pub(super) struct Situation {
     pub(super) is_archived: bool,
     pub(super) recipient: RecipientState,
-    /// Whether the sessions are behind, or have yet to get the sender's offline messages.
+    /// Whether the sessions read too slowly, or have yet to get the sender's offline messages.
     pub(super) must_wait_in_store: bool,
     pub(super) earlier: EarlierMessages,
 }

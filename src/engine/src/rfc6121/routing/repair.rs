@@ -3,6 +3,9 @@
 //! A message is bounced only if the write of the recipient's copy fails. Any other failed write, such as that of the
 //! sender's copy, is repeated. The entry of a bounced message is deleted, because a commit whose response was lost may
 //! have stored it.
+//!
+//! Each of these corrections is a *repair*. The repairs wait in the account's memory, and a timer retries them for up
+//! to an hour. The *indexes* are the data that modules derive from archived messages, such as the inbox.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +27,7 @@ use crate::data::writes::{AfterWriteStep, DeferredCopy, MessageDirection, Offlin
 const BYTES_MAX: usize = 1 << 20;
 /// How long an account's repairs are retried.
 const TIMEOUT_MS: u64 = 3_600_000;
-/// The pause grows by a second with each failed attempt, up to this.
+/// The longest pause between two attempts. The pause grows by a second with each failed attempt.
 const RETRY_SECONDS_MAX: u64 = 10;
 
 /// Stores the sender's copy of a message later, under its id. It needs no deduplication keys, because the message is
@@ -87,6 +90,7 @@ pub(crate) fn mark_offline_later(context: &mut Context<'_>, id: StoredId) {
 
 /// Deletes the entry of a bounced message later, in case it exists.
 pub(super) fn delete_later(context: &mut Context<'_>, id: StoredId, error: &StoreError) {
+    // Only this error leaves open whether the write has committed.
     if let StoreError::Unavailable(_) = error {
         let content_bytes = 0;
         add(context, content_bytes, |it| it.bounced_ids.push(id));
@@ -185,6 +189,8 @@ pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change]
     let are_bounced_deleted = if is_written { delete_bounced(context).await.is_ok() } else { false };
     let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
     let mut has_succeeded = is_written;
+    // Changes that were queued during the write follow the written ones. If the list starts differently, it was
+    // replaced meanwhile, and nothing is removed from it.
     if is_written && repairs.changes.starts_with(written) {
         remove_written_changes(context, &mut repairs, written.len());
         has_succeeded = are_bounced_deleted;

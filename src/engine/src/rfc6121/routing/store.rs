@@ -365,6 +365,8 @@ pub(crate) fn handle_write_failure(
     entry: StoredEntry,
     error: StoreError,
 ) {
+    // The keys are forgotten, so that a retransmission is not taken for a duplicate of a message that was never stored.
+    // A private message from a room has a second key, which its copies for all devices share.
     account_dedup_table(context).forget(entry.id, dedup_keys(context, stanza));
     account_dedup_table(context)
         .forget(entry.id, DedupHashes { server_key: private_message_key(context, stanza), origin_id_hash: None });
@@ -429,6 +431,7 @@ pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelop
 }
 
 /// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
+/// `was_queued` is `false` if the empty write that held the duplicate's place in the queue has failed.
 pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
     let is_done =
         |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);

@@ -88,7 +88,8 @@ fn group_archived_by_owner(
             Some(room) if stanza.kind == StanzaType::Message(MessageType::Groupchat) => (ids.format(&room, id), room),
             _ => (context.format_archive_id(ids, id), context.account.jid.clone()),
         };
-        // Only an archived message has its stanza id. Any other entry is deleted when it is queued.
+        // Only an archived message has its stanza id. The entry of an unarchived message is deleted on delivery, so its
+        // absence does not mean that the message was withdrawn.
         let mentions = |text: &str| memchr::memmem::find(&stanza.content, text.as_bytes()).is_some();
         if mentions("<stanza-id") && mentions(&stanza_id) {
             by_owner.entry(owner).or_default().push(QueuedEntry { index, id });

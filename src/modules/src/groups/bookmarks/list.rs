@@ -126,7 +126,7 @@ impl BookmarkList {
         String::from_utf8_lossy(self.version.as_deref().unwrap_or_default()).into_owned()
     }
 
-    /// The version with which this list replaces `before`.
+    /// The version with which this list replaces `before`: a hash of the old version and of the changed bookmarks.
     pub(crate) fn version_after(&self, before: &Self) -> String {
         let old_forms = Vec::from_iter(before.differing_from(self));
         let new_forms = Vec::from_iter(self.differing_from(before));
@@ -134,7 +134,8 @@ impl BookmarkList {
         hash_name(&format!("{:?} {difference:?}", before.version))
     }
 
-    /// The stored values of the bookmarks that differ from those in `other`, and of these accounts.
+    /// Builds the values to store, by key: one for each bookmark that differs from `other`, and one for each of
+    /// `accounts` that lists the bookmarks which name it.
     fn to_stored_values(&self, other: &Self, accounts: &BTreeSet<Jid>) -> BTreeMap<String, Element> {
         let entry =
             |it: &Bookmark| ([ENTRY_KEY_PREFIX, &hash_name(&it.name)].concat(), it.to_element_without_accounts());

@@ -24,7 +24,8 @@ use crate::entity::{decode_stored, hash_name, stored_values};
 use crate::groups::requests::NAMESPACE;
 use crate::groups::stored::read_member_page;
 
-/// The key of a [`Progress`]. The addressed entity exists only while it has one.
+/// The key of a [`Progress`]. The entity `GROUP@broadcast.HOST` stores it, and exists in the store only while a
+/// broadcast is in progress.
 const PROGRESS_KEY: &str = "broadcast";
 /// The number of copies that are delivered at once.
 const BATCH_SIZE: usize = 128;
@@ -100,6 +101,8 @@ pub(super) async fn start(
     sender: BareJid,
     original: &Envelope,
 ) -> Result<(), StanzaError> {
+    // A headline is not stored, so it reaches only those who are online. A `groupchat` message to a bare JID would
+    // bounce, so it becomes a chat message.
     let kind = if group.is_none() {
         StanzaType::Message(MessageType::Headline)
     } else if original.kind == StanzaType::Message(MessageType::Groupchat) {
@@ -169,7 +172,8 @@ impl Progress {
         }
     }
 
-    /// Delivers one batch, or ends the broadcast. Returns whether it goes on.
+    /// Delivers one batch, or ends the broadcast. Returns `true` after a batch, and `false` once the broadcast has
+    /// ended.
     async fn advance(&mut self, context: &mut Context<'_>) -> Result<bool, StoreError> {
         let store = context.store();
         let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;

@@ -79,7 +79,8 @@ pub(crate) fn declare(it: &mut Declarations) {
     it.define_job("groups", REPUBLISH_INTERVAL, maintain);
 }
 
-/// Publishes interrupted changes, updates the catalog, and completes the groups of all accounts.
+/// Publishes interrupted changes, updates the catalog, and adds the missing members to the groups that contain every
+/// account.
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
     let service = resolve_group_address(&call, host.as_str(), None)?;
     // A group that fails does not hold up the others. The first error is returned at the end.
@@ -183,6 +184,7 @@ impl Group {
     /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached
     /// one.
     pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
+        // This only checks the domain.
         self.address(call)?;
         let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());
         let group = groups.read_group(call.database(), &self.name).await?;
@@ -291,7 +293,8 @@ impl Group {
         Ok(())
     }
 
-    /// Sets whether the group contains every account. On a large site, the job adds most of them.
+    /// Sets whether the group contains every account. This call adds only the first pages of accounts, and the job
+    /// `maintain` adds the rest.
     async fn include_all(&self, call: &CommandContext, is_wanted: bool) -> Result<()> {
         const PAGES_AT_ONCE: usize = 2;
         let host = self.domain.as_str();

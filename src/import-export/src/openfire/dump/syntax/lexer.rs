@@ -84,6 +84,7 @@ impl<R: BufRead> Lexer<R> {
         let previous_line = self.lines.position.offset;
         self.skip_space_and_comments()?;
         self.start = self.lines.position;
+        // A position's `offset` is that of its line in the file, so it changes only with the line.
         self.starts_line = self.start.offset != previous_line;
         self.text.clear();
         let token = self.read_token()?;
@@ -172,8 +173,8 @@ impl<R: BufRead> Lexer<R> {
         Ok(())
     }
 
-    /// Moves to the next token. The session gets each comment, because some set the character set or mark the end of
-    /// the dump.
+    /// Moves to the next token. Each comment is passed to the session, which holds the dump's current settings, because
+    /// some set the character set or mark the end of the dump.
     fn skip_space_and_comments(&mut self) -> io::Result<()> {
         loop {
             match self.lines.rest() {

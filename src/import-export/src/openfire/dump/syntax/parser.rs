@@ -1,4 +1,5 @@
-//! Finds the statements that define and fill tables, and skips the others.
+//! Parses an SQL dump. Finds the statements that define and fill tables, and skips the others. Text that is skipped is
+//! checked for signs of rows, so that a damaged dump fails instead of silently losing data.
 
 use std::io::{self, BufRead};
 use std::rc::Rc;
@@ -63,7 +64,8 @@ fn hidden_rows() -> io::Error {
     damaged("rows follow text that is neither INSERT nor COPY")
 }
 
-/// Fails if a warning without a line ending, or a stray quote, has swallowed the start of some rows.
+/// Fails if text that is about to be skipped contains the start of an `INSERT` or `COPY`. That happens after a stray
+/// quote, or after a dump tool's warning that lacks a line ending.
 fn check_skipped_text(text: &[u8]) -> io::Result<()> {
     let text = String::from_utf8_lossy(text).to_ascii_lowercase();
     let has_insert = (text.contains("insert ") || text.contains("replace into ")) && text.contains(" values");
@@ -165,6 +167,7 @@ impl<R: BufRead> Parser<R> {
             b"use" => self.lexer.lines.session.database = self.lexer.name()?,
             b"set" => self.read_set()?,
             word @ (b"lock" | b"unlock") if self.lexer.is_at(&["tables"])? => {
+                // A dump that ends while tables are locked is truncated.
                 self.lexer.lines.session.is_locked = word == b"lock"
             }
             // MySQL's triggers and procedures.
@@ -226,6 +229,7 @@ impl<R: BufRead> Parser<R> {
 
     fn read_create(&mut self) -> Parsed {
         self.lexer.accept_words(&["or", "replace", "alter", "memory", "unlogged", "editionable", "noneditionable"])?;
+        // HSQLDB keeps the rows of a `CACHED` or `TEXT` table outside its script.
         let is_cached = self.lexer.accept_words(&["cached", "text"])?;
         if self.lexer.accept_words(&["table"])? {
             let name = self.read_table_name()?;
@@ -244,6 +248,7 @@ impl<R: BufRead> Parser<R> {
 
     /// Reads an `INSERT` up to its first row.
     fn read_insert(&mut self) -> Parsed {
+        // Fast path: the statement begins with the same text as the previous `INSERT`.
         if let Some(header) = self.last_header.as_ref().filter(|it| self.lexer.lines.rest().starts_with(&it.text)) {
             self.lexer.lines.take(header.text.len());
             self.rows = Some(Rows::Values);
