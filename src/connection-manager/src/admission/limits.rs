@@ -1,4 +1,7 @@
 //! Admission control: decides which connections to accept, and counts their failed logins (threats T10, T11).
+//!
+//! A connection must fit the memory budget, the process's connection limit and the limits of its *network*, which is
+//! its IPv4 address or IPv6 /64. It then holds an `AdmittedConnection`, which releases all of these on drop.
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -144,8 +147,8 @@ impl AdmissionControl {
         Ok(permit)
     }
 
-    /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's
-    /// connection rate.
+    /// Checks an HTTP request against the bans. A request that needs a database read (`is_costly`) also counts against
+    /// the address's connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
         let network = network_of(ip);
         if is_in_ranges(&self.limits.exempt_networks, ip) {
@@ -216,6 +219,7 @@ impl ConnectionTable {
             return Err(LimitLabel::Connections);
         }
         let connections_max = limits.connections_per_address.saturating_sub(remote_connections);
+        // A connection over the rate limit is refused instead of delayed, so the longest wait is zero.
         self.address_limiter.admit(network, connections_max, Duration::ZERO, now).map_err(|refusal| match refusal {
             Refusal::TooManyConnections => LimitLabel::ConnectionsPerAddress,
             Refusal::RateExceeded => LimitLabel::ConnectionRate,
@@ -250,7 +254,8 @@ impl AdmittedConnection {
         (!self.is_exempt).then_some(self.network)
     }
 
-    /// The cell that receives the connection's account at login.
+    /// The cell that receives the connection's account at login. A BOSH session keeps it, to learn whether its stream
+    /// has logged in.
     pub(crate) fn account_cell(&self) -> Arc<OnceLock<BareJid>> {
         self.pre_login_state.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
@@ -322,6 +327,7 @@ impl AdmittedConnection {
         }
     }
 
+    /// Whether the limit on registrations per hour is on, and applies to this address.
     fn has_registration_limit(&self) -> bool {
         let limits = &self.admission.limits;
         limits.registrations_per_hour > 0

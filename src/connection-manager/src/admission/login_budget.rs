@@ -15,10 +15,10 @@
 //! would take effect late, and the window would oscillate. Authentications and resumptions skip that queue, so that a
 //! storm does not keep users who were online from reconnecting.
 //!
-//! The budget is at the managers, because waiting in an account's queue at the router would block the probes of the
-//! logins that hold the budget. A manager learns the routers' load from the duration of its binds and first queries, so
-//! the protocol needs no load reports. Binds suit this because every kind of login has one, and no directory takes part
-//! in it.
+//! The budget is at the managers, because waiting in an account's queue at the router would block the presence probes
+//! of the logins that hold the budget. A manager learns the routers' load from the duration of its binds and first
+//! queries, so the protocol needs no load reports. Binds suit this because every kind of login has one, and no external
+//! directory server, such as LDAP, takes part in it.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -130,6 +130,8 @@ impl Drop for Permit {
 }
 
 impl LoginBudget {
+    /// `ceiling_per_thread` is the largest window in stanzas per worker thread. `wait_max` limits each wait for a
+    /// permit.
     pub(crate) fn new(ceiling_per_thread: u32, threads: usize, wait_max: Duration) -> Self {
         Self {
             permits: Arc::new(Semaphore::new(PERMITS as usize)),

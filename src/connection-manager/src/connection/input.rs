@@ -1,5 +1,8 @@
 //! The inbound path from the socket to the routers: read, scan, stamp the sender and submit. Reads use a thread-local
 //! buffer, so an idle connection owns no buffer.
+//!
+//! Three things pause reading: the client's rate limits, a full queue to or from the router (`Session::may_read`), and
+//! a full queue behind a new session's request that waits for the login budget (`LoginThrottle`).
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -148,8 +151,8 @@ impl Input {
         }
     }
 
-    /// Submits the stanzas that login throttling has delayed, because a client may close its socket right after its
-    /// last stanza.
+    /// Handles a failed write. Before the stream counts as lost, this submits the stanzas that login throttling has
+    /// delayed and reads the input behind them, because a client may close its socket right after its last stanza.
     pub(super) fn flush_after_write_error(
         &mut self,
         cx: &mut Context<'_>,

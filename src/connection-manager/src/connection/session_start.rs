@@ -1,5 +1,7 @@
-//! Passes a new session's first queries, initial presence and room joins through the
-//! [login budget](crate::admission::login_budget).
+//! Passes a new session's first queries, initial presence and room joins through the [login
+//! budget](crate::admission::login_budget). Each of these *requests* takes a permit from the budget, and holds it until
+//! the router has processed the request or it has stalled. The stanzas that the session receives meanwhile are the
+//! request's *cost*, from which the budget estimates later requests.
 //!
 //! While such a request waits, further input [queues](super::read_ahead) behind it, so the client's stanzas keep their
 //! order. A user's message or the end of the stream ends the wait. Resumed sessions, and sessions older than
@@ -70,14 +72,16 @@ struct WaitingRequest {
 /// A request that was submitted, and that the router has not finished yet.
 struct RequestInFlight {
     kind: StartRequest,
-    /// The request's last stanza.
+    /// The sequence number of the request's last stanza.
     sequence: Sequence,
+    /// How many pipelined queries share the permit. 1 for presence.
     stanza_count: u8,
     permit: Option<Permit>,
 }
 
 impl LoginThrottle {
     pub(super) fn new(session: &Session, shared: &ManagerState) -> Self {
+        // The epoch starts at 1 and rises with each resumption.
         let is_resumed = session.epoch > Epoch(1);
         let login_phase_end_s = if is_resumed { 0 } else { shared.clock.now_seconds() + LOGIN_PHASE_SECONDS };
         Self { login_phase_end_s, has_sent_presence: false, throttled_query_count: 0, requests: None }
@@ -162,7 +166,8 @@ impl LoginThrottle {
     /// Returns the kind of permit that `event` needs, if any, and counts it as sent.
     fn classify_and_count(&mut self, event: &InboundEvent, shared: &ManagerState) -> Option<StartRequest> {
         let InboundEvent::Stanza(stanza, _) = event else { return None };
-        // Other directed presence is cheap, and would lower the estimated cost of logins.
+        // Of all directed presence, only a room join needs a permit. Any other is cheap, and would lower the estimated
+        // cost of logins.
         let is_join = || stanza.content.windows(ns::MUC.len()).any(|text| text == ns::MUC.as_bytes());
         let is_ping = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::PING);
         let kind = match (stanza.kind, &stanza.to) {
@@ -208,6 +213,7 @@ impl ThrottledRequests {
         let permit = ready!(waiting.permit.as_mut().poll(cx));
         if let Some(WaitingRequest { event, kind, .. }) = self.awaiting_permit.take() {
             self.send(event, kind, permit, session, shared);
+            // This polls the stall timer, so that the task is woken for the request that was just sent.
             self.release_finished(cx, session, shared);
         }
         Poll::Ready(())

@@ -93,8 +93,8 @@ impl ManagerControl {
         self.web.file_store_problem()
     }
 
-    /// Refreshes a name's renewal information, and repeats the order that failed at `failed_at` unless another manager
-    /// has.
+    /// Refreshes a name's renewal information, and repeats the certificate order that failed at `failed_at`, unless
+    /// another manager has repeated it already.
     pub fn retry_acme(&self, name: &str, failed_at: Option<i64>) {
         if let Some(acme) = &self.acme {
             acme.retry(name, failed_at);

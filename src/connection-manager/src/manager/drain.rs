@@ -47,7 +47,7 @@ const DISCONNECT_WAVES: u32 = 50;
 const DISCONNECT_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
-/// The time reserved for closing the streams with peers, up to a third of the total.
+/// The time reserved for closing the streams with peers (other servers and components), up to a third of the total.
 const PEER_CLOSE_TIME: Duration = Duration::from_secs(12);
 /// How often to check whether the sessions have resumed elsewhere or ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -87,7 +87,7 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
     sleep_until(schedule.accept_until).await;
     accepting.cancel();
     let mut disconnected = disconnect_in_waves(shared, &schedule).await;
-    // End the unbound connections.
+    // End the connections that have not bound a session yet.
     shared.stop.cancel();
     let all_moved = wait_until_moved(shared, &mut disconnected);
     let close_peers = async {

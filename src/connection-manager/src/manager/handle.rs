@@ -229,7 +229,8 @@ impl Handle {
 
     /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At
     /// start-up it must reach the leaders of all shards. Afterwards one is enough, because a leaderless shard is
-    /// equally unavailable from every other manager.
+    /// equally unavailable from every other manager. With ACME, the stored certificates must also be loaded, or clients
+    /// would get a self-signed one.
     pub fn readiness_check(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let shared = self.shared.clone();
         let draining = self.drain_started.clone();

@@ -99,6 +99,7 @@ async fn serve_behind_proxy(
     let header = timeout(shared.limits.handshake_timeout, proxy_protocol::read_client_address(&mut stream)).await;
     drop(reservation);
     match header {
+        // Without a client address, as in the proxy's health check, the proxy itself counts as the client.
         Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
         Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
             tracing::warn!(proxy = %peer, listener = protocol.purpose(), %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from this listener's trusted_proxies");

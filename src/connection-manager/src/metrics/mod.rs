@@ -175,6 +175,7 @@ impl Metrics {
         if !trace.is_some() {
             return;
         }
+        // The age is an error if the trace starts in the future, by the clock of the node that read the message.
         let age = trace.age();
         if age.is_err_and(|early| early > CLOCK_SKEW_MAX) {
             self.clock_skew_events.inc();

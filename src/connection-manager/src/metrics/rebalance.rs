@@ -12,10 +12,13 @@ pub(crate) enum State {
     Balanced,
     /// The cluster is changing or unhealthy, or was so until recently.
     Waiting,
+    /// Clients are being asked to reconnect.
     Moving,
+    /// This manager has too many sessions, but none of them may be moved now.
     NoMovableSessions,
     /// The load balancer does not send the clients to the managers below the mean.
     Ineffective,
+    /// Too many clients have failed to resume, so rebalancing is paused.
     NotResuming,
 }
 
@@ -42,6 +45,7 @@ pub(crate) enum Outcome {
     Moved,
     /// It resumed at this manager.
     Returned,
+    /// Its session has ended, or it has not resumed in time.
     NotResumed,
 }
 

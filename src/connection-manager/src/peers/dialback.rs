@@ -1,5 +1,8 @@
-//! Server dialback (XEP-0220). A response is accepted only on the connection that this server opened for the request
-//! (T54).
+//! Server dialback (XEP-0220), which authenticates a domain through DNS. The initiating server sends a key in
+//! `<db:result/>`. The receiving server connects to the claimed domain's authoritative server, and asks with
+//! `<db:verify/>` whether the key is genuine. This file implements all three roles.
+//!
+//! A response is accepted only on the connection that this server opened for the request (T54).
 
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;

@@ -16,6 +16,7 @@ use super::xml::CloseCause;
 use super::{Route, limit_unsent_bytes};
 pub use crate::tls::names::domain_to_ascii;
 
+/// The most SRV records to try for a domain, and the most addresses to try for a host.
 const DNS_RECORDS_MAX: usize = 8;
 const DEFAULT_SERVER_PORT: u16 = 5269;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -25,13 +26,15 @@ const TCP_USER_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// The endpoints to try for a domain, in the order of RFC 2782, and the error of a failed SRV lookup.
+/// The endpoints to try for a domain, in the order of RFC 2782, and the error of a failed SRV lookup. `steps` is the
+/// log of the connection attempt, which the operator can see.
 pub(super) async fn resolve_routes(
     resolver: &Resolver,
     domain: &str,
     steps: &mut Vec<Notice>,
 ) -> (Vec<Route>, Option<LookupError>) {
     let ascii_domain = domain_to_ascii(domain);
+    // Without SRV records, the domain itself is the host (RFC 6120 §3.2.2). The final dot makes a name absolute.
     let fallback = vec![Route { host: format!("{ascii_domain}."), port: DEFAULT_SERVER_PORT, is_direct_tls: false }];
     if ascii_domain.parse::<IpAddr>().is_ok() {
         return (fallback, None);

@@ -90,6 +90,7 @@ fn is_external_auth_for(auth: &Element, domain: &str) -> bool {
 }
 
 /// Negotiates TLS and SASL EXTERNAL. If the peer skips or fails SASL, the result has no authenticated domain.
+/// `is_direct` means that the connection begins with TLS.
 pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,
@@ -102,6 +103,8 @@ pub(super) async fn accept(
     write_features(context, xml, remote.as_deref(), authentication_features(certificate_domain.is_some()));
 
     let mut element = xml.read_element().await?;
+    // Before it authenticates, the peer may ask to receive stanzas on this stream too (XEP-0288). Only a valid
+    // certificate proves that it may have them.
     let is_bidi = element.is(BIDI_NAMESPACE, "bidi") && certificate_domain.is_some();
     if element.is(BIDI_NAMESPACE, "bidi") {
         element = xml.read_element().await?;
@@ -111,18 +114,21 @@ pub(super) async fn accept(
     let mut negotiated = NegotiatedStream::new(queue_jid, "certificate");
     negotiated.sends_after_sm_negotiation = is_bidi;
     negotiated.is_incoming = true;
+    // The peer skips SASL. The session handles this element, which is normally a dialback request.
     if !element.is(ns::SASL, "auth") {
         negotiated.first_element = Some(element);
         negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     }
     let Some(remote) = certificate_domain.filter(|domain| is_external_auth_for(&element, domain)) else {
+        // The peer may still authenticate by dialback, but then this side sends no stanzas on the stream.
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
         negotiated.sends_after_sm_negotiation = false;
         negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));
+    // The stream restarts after SASL. Its new header must not name another domain than the authenticated one.
     let OpenedStream { remote: restarted_from, id, .. } = answer_header(context, xml).await?;
     if restarted_from.is_some_and(|restarted_from| restarted_from != remote) {
         return Err(StreamCondition::InvalidFrom.into());

@@ -1,4 +1,5 @@
-//! Streams with other servers (RFC 6120) and with external components (XEP-0114).
+//! Streams with other servers (RFC 6120) and with external components (XEP-0114). Both are *peers*. A router holds a
+//! queue of the stanzas for each peer, and asks a connection manager to open a stream for it when needed.
 //!
 //! | file | subject |
 //! |---|---|

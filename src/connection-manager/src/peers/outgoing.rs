@@ -219,6 +219,7 @@ pub(super) async fn connect(
         dialback::prove_domain(&mut xml, local, remote, &key).await?;
         steps.push(notice!("dialback-succeeded", "dialback has succeeded"));
     }
+    // This names how the peer was authenticated, whichever method has authenticated the local domain above.
     let auth_method = if has_valid_certificate { "certificate" } else { "dialback" };
     let mut negotiated = NegotiatedStream::new(queue_jid.clone(), auth_method);
     negotiated.is_sending = true;

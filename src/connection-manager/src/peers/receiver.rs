@@ -24,6 +24,8 @@ const PENDING_BYTES_MAX: usize = 1 << 20;
 /// Collects a peer's stanzas until they are submitted to a router, and counts them for acks.
 pub(super) struct Receiver {
     stream_id: u64,
+    /// The number of stanzas queued so far. With `stream_id` it forms a stanza's *ingress id*, by which routers
+    /// recognise a retransmission.
     sequence: u64,
     /// The id that the peer has announced for its next message.
     pub(super) next_message_id: Option<String>,
@@ -83,6 +85,8 @@ impl Receiver {
             return Ok(());
         }
         let domains = &context.config.domain_policy;
+        // The peer must not assert data, such as a stanza id, in the name of a local domain. A component's own domain
+        // is local too, and is exempt.
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
@@ -101,7 +105,7 @@ impl Receiver {
         Some(digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64)
     }
 
-    /// Answers a stanza that the scanner has skipped.
+    /// Answers a stanza that the scanner has skipped because it exceeds a limit, such as that on size.
     pub(super) fn receive_skipped(
         &mut self,
         context: &PeerContext,
@@ -170,6 +174,7 @@ impl Receiver {
         self.sequence += 1;
         self.pending_bytes += stanza.estimated_size();
         let ingress_id = match key {
+            // The key alone identifies the message on any stream, so the sequence number is constant.
             Some(key) => peer_ingress_id(key, 1),
             None => peer_ingress_id(self.stream_id, self.sequence),
         };
@@ -195,6 +200,8 @@ impl Receiver {
         self.pending_bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();
+            // The earlier call may have stored these stanzas' changes without sending the notifications. The flag makes
+            // the router send them even if nothing changes now.
             if is_repeated {
                 for (_, stanza) in &mut stanzas {
                     Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);

@@ -1,5 +1,8 @@
 //! The outbound direction of a peer stream: writes batches of stanzas from the peer's queue at the router, and tracks
 //! which batches the peer has acknowledged.
+//!
+//! The stream polls the router for each batch, and needs a *lease* on the queue, which is the router's permission to
+//! send from it. Batch numbers restart with each lease.
 
 use std::collections::{HashSet, VecDeque};
 use std::io::Write;
@@ -14,13 +17,14 @@ use super::session::{MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 
 /// No further batch is fetched while this many bytes are unacknowledged. They may be repeated if the stream breaks.
 const UNACKED_BYTES_MAX: usize = 256 << 10;
-/// The slowest peer whose large stanzas do not time out, in bytes per second.
+/// The lowest reading speed that a peer may have, in bytes per second. It extends the ack timeout for a large batch.
 const RATE_MIN: usize = 1_000;
 /// The most ids in one generation of [`WrittenIds`] (P7).
 const IDS_PER_GENERATION_MAX: usize = 32_768;
 
 /// The ids of the stanzas that were written recently. A new shard leader resends every stanza for which it has seen no
-/// ack, and these ids identify the duplicates. Ids expire one generation at a time.
+/// ack, and these ids identify the duplicates. The ids are kept in two generations, and starting a new generation drops
+/// the older one.
 #[derive(Default)]
 struct WrittenIds {
     current: HashSet<u64>,

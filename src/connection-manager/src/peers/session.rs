@@ -1,5 +1,8 @@
 //! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a
 //! lost connection, the peer's queue at the router resends the unacknowledged stanzas on a new stream.
+//!
+//! One loop serves both directions. It *submits* the stanzas that it reads to a router, and *polls* the router for the
+//! next batch to write. A stream may write only while the router gives it a *lease* on the peer's queue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,9 +41,10 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(120);
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the peer has to send its end tag after this side's.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same while the peer has yet to take stanzas, which the next stream would repeat.
+/// Replaces `CLOSE_TIMEOUT` while written stanzas are unacknowledged, because the next stream would repeat them.
 const CLOSE_TIMEOUT_WITH_BACKLOG: Duration = Duration::from_secs(10);
-/// How often the ids of written stanzas age. It exceeds the time that a shard is without a leader.
+/// How often `Sender` forgets old ids of written stanzas. It exceeds the time that a shard is without a leader, so the
+/// ids still exist when a new leader resends those stanzas.
 const ID_GENERATION_INTERVAL: Duration = Duration::from_secs(120);
 /// The size limit of Prosody and ejabberd, which end the stream over a larger stanza and may not announce that.
 const ASSUMED_STANZA_BYTES_MAX: usize = 512 << 10;
@@ -57,6 +61,7 @@ const NO_LEASE: u64 = 0;
 
 /// The outcome of a negotiation.
 pub(super) struct NegotiatedStream {
+    /// The address of the peer's queue at the routers: `local@remote` for a server, or a component's domain.
     pub(super) queue_jid: BareJid,
     pub(super) auth_method: Arc<str>,
     pub(super) negotiation_log: ConnectionLog,
@@ -138,6 +143,8 @@ pub(super) async fn run(
 ) {
     let stream_id = crate::random::next_u64();
     let now = Instant::now();
+    // The router sees this log only if the stream polls. An incoming stream does so only if it is bidirectional, which
+    // needs a valid certificate.
     if negotiated.is_incoming {
         negotiated.negotiation_log =
             ConnectionLog::new(&["the peer has opened a bidirectional stream, with a valid certificate".into()]);
@@ -224,7 +231,8 @@ impl Session {
     /// Applies the outcome of a submission: the new count of accepted stanzas, or `None` if no router took them.
     fn handle_submit_result(&mut self, accepted: Option<u64>) -> Result<(), CloseCause> {
         let Some(accepted) = accepted else {
-            // Leave a failed future in place of this one, so that `finish` acknowledges no later stanzas.
+            // Leave a failed future in place of this one, so that `finish` neither submits nor acknowledges later
+            // stanzas. An ack is cumulative, so it would also cover the stanzas that were just lost.
             self.pending_submit = Some(Box::pin(async { None }));
             return Err(CloseCause::no_router());
         };
@@ -526,7 +534,8 @@ impl Session {
             Ok(true) if is_new && domains.len() >= AUTHENTICATED_DOMAINS_MAX => {
                 Err(Condition::ResourceConstraint.into())
             }
-            // Peers close the stream when they get "invalid".
+            // Peers close the stream when they get "invalid". Other domains use this stream, so the answer is a
+            // dialback error instead.
             Ok(false) if self.is_in_use() => Err(Condition::Forbidden.into()),
             verdict => verdict,
         };
@@ -656,6 +665,7 @@ impl Session {
             let connection_log = ConnectionLog::failed(&self.negotiated.negotiation_log.steps(), &cause.to_notice());
             return PeerCall::Failed { connection_log, is_permanent: false };
         }
+        // After a policy violation, the router checks whether an oversized stanza has caused it, and bounces that.
         let is_rejected =
             matches!(cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
         PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() })

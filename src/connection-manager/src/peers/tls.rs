@@ -25,7 +25,8 @@ fn handshake_error(cause: impl std::fmt::Display) -> CloseCause {
 }
 
 /// Runs the handshake as the TLS server, and replaces `xml` with the encrypted stream. Returns the peer's chain, which
-/// is not verified yet. Without `local`, the peer's SNI chooses the certificate.
+/// is not verified yet. `local` is the domain that the peer has addressed before STARTTLS. Without it, the peer's SNI
+/// chooses the certificate.
 pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,
@@ -43,6 +44,7 @@ pub(super) async fn accept(
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
+    // rustls refuses a peer that offers only other protocols, so ALPN is set only if the peer offers ours.
     let offers_alpn = hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == ALPN));
     if offers_alpn {
         config.alpn_protocols.push(ALPN.to_vec());

@@ -1,4 +1,5 @@
-//! A connection that carries an XML stream. It owns no buffer while it is idle.
+//! A connection that carries an XML stream with another server or a component. Writes go to a buffer, which the next
+//! read or the close flushes. The connection owns no buffer while it is idle.
 
 use std::fmt;
 use std::pin::Pin;
@@ -106,7 +107,7 @@ impl fmt::Display for CloseCause {
 pub(super) struct XmlStream {
     io: Box<dyn Io>,
     scanner: SkippingScanner,
-    /// Whether the peer is authenticated, so that a stanza beyond the limits is skipped.
+    /// Whether the peer is authenticated, so that a stanza beyond the limits is skipped instead of ending the stream.
     may_skip: bool,
     /// Bytes that were read, and how many of them are scanned.
     input: Vec<u8>,
@@ -114,6 +115,7 @@ pub(super) struct XmlStream {
     /// Bytes to write, and how many of them are written.
     pub(super) output: Vec<u8>,
     written_bytes: usize,
+    /// Whether this side's stream header is written. Even a stream error must follow one (RFC 6120 §4.9.1.2).
     has_header: bool,
 }
 

@@ -1,4 +1,6 @@
-//! Key-value pairs and leases that all connection managers share. The routers' module `shared_state` stores them.
+//! Key-value pairs and leases that all connection managers share. The routers' module `shared_state` stores them. A
+//! *lease* is a lock that expires, by which only one manager runs a job. Its *holder* is a random id that is chosen for
+//! each acquisition.
 
 use std::time::Duration;
 
@@ -36,7 +38,7 @@ impl<'a> SharedState<'a> {
     }
 
     /// Acquires a lease unless one is active. It is neither renewed nor released, so it also limits how often a job is
-    /// attempted.
+    /// attempted. Returns whether it was acquired.
     pub(crate) async fn try_lease(self, key: &str, duration: Duration) -> Result<bool, StanzaError> {
         self.request_lease(key, &encode_hex(&crate::random::bytes::<8>()), duration).await
     }

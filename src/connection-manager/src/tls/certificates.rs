@@ -51,6 +51,7 @@ pub(crate) struct HostTls {
 #[derive(Debug)]
 pub(crate) struct Certificates {
     provider: Arc<CryptoProvider>,
+    /// The first host's entry, for a missing or unknown server name.
     default_entry: Arc<Entry>,
     /// Keyed by the server name as it appears in a ClientHello.
     hosts: RwLock<HashMap<String, Arc<Entry>>>,
@@ -63,7 +64,7 @@ struct Entry {
     /// Whether the configuration names the files.
     is_configured: bool,
     host_tls: ArcSwap<HostTls>,
-    /// Takes precedence over `host_tls`.
+    /// An administrator's upload, which takes precedence over `host_tls`.
     upload: ArcSwapOption<Upload>,
     /// The files' modification times and sizes at the last read.
     last_file_stamps: Mutex<FileStamps>,
@@ -213,8 +214,8 @@ impl Certificates {
         }
     }
 
-    /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is
-    /// one.
+    /// Uses a new certificate from ACME for a host that has none configured. It replaces the self-signed one on disk,
+    /// if there is one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
         entry.host_tls.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));

@@ -1,4 +1,8 @@
 //! Handles frames from routers. Nothing here blocks, so one connection never stalls a link.
+//!
+//! A frame answers a request, delivers a stanza, acknowledges a client's input or names shard leaders. A manager
+//! *announces* a session to a shard leader to attach it there. A leader is identified by its Raft *term*, so a stanza
+//! from an earlier term is refused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,8 +152,8 @@ impl Uplink {
         self.deliver_to_targets(link, shard, term, targets, stanza, trace)
     }
 
-    /// Queues a stanza from the current leader for each target. Returns `true` if no session has refused it, and at
-    /// least one has taken it, has ignored it or is unknown.
+    /// Queues a stanza from the current leader for each target. Returns `true` if the router need not handle the stanza
+    /// again: no session has refused it, and at least one has taken it, has ignored it or is unknown.
     fn deliver_to_targets(
         &self,
         link: &Arc<RouterLink>,
@@ -216,6 +220,7 @@ impl Uplink {
             DeliveryOutcome::Queued => {}
             DeliveryOutcome::Ignored => {
                 self.metrics.frames_refused.inc();
+                // A duplicate means that the router has missed the report of its delivery, so send that again.
                 session.send_pending();
             }
             DeliveryOutcome::SessionEnded | DeliveryOutcome::Refused => {

@@ -14,7 +14,8 @@
 //! | [`backoff`] | pauses between retries |
 //! | [`frames`] | frames from routers |
 //!
-//! After a leader change or a lost link, a session is announced to its shard's leader. Frames that no router has
+//! After a leader change or a lost link, the manager *announces* each session to its shard's leader: it reports the
+//! session and its sequence numbers, which *attaches* the session to that leader's link. Frames that no router has
 //! accepted are retransmitted in order, before any new ones. While there is no leader, sessions stay open and their
 //! frames wait in a bounded queue (the window). A full window stops reads from the session's socket.
 
@@ -205,8 +206,9 @@ impl Uplink {
         self.tasks.wait().await;
     }
 
-    /// Applies the number of shards that a router has reported. If the number has changed, all sessions end. Returns
-    /// `false` if the reported number is out of date, and was therefore not applied.
+    /// Applies the number of shards that a router has reported. `generation` rises with each resharding. If the number
+    /// has changed, all sessions end. Returns `false` if the reported number is out of date, and was therefore not
+    /// applied.
     fn update_shard_count(&self, shards: u32, generation: u64) -> bool {
         let update = self.routes.write().set_shard_count(shards, generation);
         if update == ShardCountUpdate::Changed {

@@ -16,7 +16,8 @@ pub(super) struct OutgoingLimits {
 pub(crate) struct Batch {
     /// The serialized XML to write.
     pub(crate) bytes: Vec<u8>,
-    /// The last frame in the batch. The connection reports it once the batch is written.
+    /// The sequence number of the router's last frame in the batch. The connection reports it once the batch is
+    /// written.
     pub(crate) last_sequence: Sequence,
 }
 
@@ -26,8 +27,8 @@ pub(crate) struct Batch {
 pub(super) struct OutgoingQueue {
     queued_xml: Vec<u8>,
     queued_stanzas: u32,
-    /// A position reserved for a later element. Only the bytes before it may be sent. See
-    /// [`OutgoingQueue::set_barrier`].
+    /// A position reserved for `<enabled/>` (XEP-0198), which waits for the router's confirmation and must precede
+    /// later stanzas. Only the bytes before it may be sent. See [`OutgoingQueue::set_barrier`].
     barrier: Option<Barrier>,
     /// Bytes that the connection has taken but not yet written.
     in_flight_bytes: u32,

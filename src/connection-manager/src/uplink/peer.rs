@@ -1,5 +1,6 @@
 //! Maintains the pool of links to one router: dials, sends the hello, serves the links until one is lost, and redials
-//! them all.
+//! them all. Each shard uses one link of the pool. When a pool comes up or ends, its sessions are announced to their
+//! shard leaders again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,7 +63,8 @@ impl Uplink {
         self.dialed_addresses.lock().remove(&info.address);
     }
 
-    /// Dials a router and serves the link until it is lost.
+    /// Dials a router and serves the link until it is lost. `Ok` means that the link was established before it was
+    /// lost.
     pub(super) async fn connect_and_serve(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
         let span = info_span!("link to a router", server.address = %info.address, xmpp.sessions = Empty);
         let (guard, channels) = self.establish_pool(info).instrument(span).await?;
@@ -101,8 +103,8 @@ impl Uplink {
         if version < OLDEST_SUPPORTED_VERSION {
             return Err(refused("it is too old for this connection manager: upgrade it"));
         }
-        // A seed, which has no router name, may resolve to another router each time. So the further links go to the own
-        // address of the router that has answered.
+        // A seed is a configured address, for which `info` has no router name. It may resolve to another router each
+        // time. So the further links go to the own address of the router that has answered.
         let is_seed = info.name.is_empty();
         let router = if is_seed { routers.iter().find(|router| router.node == node).unwrap_or(info) } else { info };
         let further_slots = (1..pool_size.min(POOL_SIZE_MAX)).map(|index| PoolSlot { index, size: pool_size });

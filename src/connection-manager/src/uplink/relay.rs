@@ -1,4 +1,8 @@
 //! Requests to another connection manager, through any router that is linked to both, and requests to a router itself.
+//!
+//! Managers have no links to each other, so they relay BOSH requests and proxied bytestreams through a router. A
+//! recipient is addressed by its *incarnation*, the random id of its process. Two reserved ids address the router
+//! itself and its account pages.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -16,7 +20,7 @@ use super::session::link::RouterLink;
 
 /// How often a pending request probes that its recipient and its router are still reachable.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-/// Requests from other managers that wait to be dispatched. Further ones are dropped, and time out.
+/// The most requests from other managers that may wait to be dispatched. Further ones are dropped, and time out.
 const INCOMING_REQUESTS_MAX: usize = 4096;
 
 /// Why a request has no response.

@@ -34,7 +34,8 @@ const DIAL_REQUESTS_MAX: usize = 4096;
 impl Uplink {
     /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the
     /// account's credential generation (its revocation counter). If no router answers in time, the verdict is
-    /// `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses only stored passwords.
+    /// `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses only stored passwords, and
+    /// `is_kerberos` that this manager has verified a Kerberos ticket.
     ///
     /// If the leader answers that the credential belongs to another account, the attempt is repeated once with that
     /// account.

@@ -14,10 +14,11 @@ use super::session::link::RouterLink;
 #[derive(Debug, Default)]
 pub(super) struct Routes {
     shard_count: Option<u32>,
-    /// The newest generation with which a router has reported `shard_count`.
+    /// The newest generation with which a router has reported `shard_count`. A generation rises with each resharding,
+    /// so it tells which of two counts is newer.
     generation: u64,
     leaders: HashMap<ShardId, KnownLeader>,
-    /// Each router's pool.
+    /// Each router's pool of links. Each shard uses one fixed link of its leader's pool.
     links: HashMap<NodeId, Vec<Arc<RouterLink>>>,
 }
 

@@ -2,7 +2,10 @@
 //!
 //! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its
 //! connection breaks. A client that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked.
-//! With fewer, it is asked at the periodic check of idle sessions.
+//! With fewer, it is asked at the periodic check of all sessions, the *sweep*.
+//!
+//! The `Sequence` arguments number the frames between manager and router: `accepted` those from the client, and `sent`
+//! those to it. `Counters` converts them to the `h` values of XEP-0198.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

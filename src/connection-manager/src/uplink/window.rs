@@ -1,5 +1,9 @@
 //! Holds a client's stanzas and other session events until a router has accepted them. They are kept for
 //! retransmission, and sent slowly enough that their responses fit into the router's queue for that client.
+//!
+//! An event is first queued, then *sent* to the shard's leader, then *processed* there, and finally *accepted*, which
+//! removes it. A processed event is *uncommitted* while its changes wait for a Raft commit. The leader may defer that
+//! commit until the manager asks for it. The counters in `Window` all count from the front of the queue.
 
 use std::collections::VecDeque;
 
@@ -193,7 +197,8 @@ impl Window {
     pub(super) fn forget_refused_presence(&mut self, error: &Envelope) {
         let mut sent_events = self.events.iter_mut().take(self.sent_to_any_leader.into());
         let Some(event) = sent_events.find(|event| is_presence_answered_by(event, error)) else { return };
-        // After a temporary error the client may be an occupant, which a new leader has to record.
+        // After a temporary error the client may have joined the room anyway. The presence then stays in the window, so
+        // that a new leader records the join.
         if is_permanent_error(error) {
             // An empty event takes the place of the presence, so that later events keep their sequence numbers.
             let presence = std::mem::replace(event, InboundEvent::Rejected(None));
@@ -283,6 +288,7 @@ fn may_have_large_response(event: &InboundEvent) -> bool {
         StanzaType::Iq(IqType::Get | IqType::Set) => {
             !stanza.to.as_ref().is_some_and(Jid::is_full) || has_payload(ns::VCARD)
         }
+        // A room answers a join with its occupants and its history.
         StanzaType::Presence(PresenceType::Available) => has_payload(ns::MUC),
         _ => false,
     }

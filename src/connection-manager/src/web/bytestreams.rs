@@ -1,9 +1,10 @@
 //! Serves the sockets of the SOCKS5 proxy (XEP-0065). The `proxy` module on the routers pairs the two sockets of a
 //! transfer.
 //!
-//! The task of the client that connects second drives the transfer. It reads from and writes to the first client's
-//! socket by requests, which go through a router if that socket is at another connection manager. One request per
-//! direction is in flight, which gives backpressure.
+//! A transfer has two clients, the first and the second *party* in the order in which they connect. It begins when one
+//! of them *activates* it by an IQ to the proxy. The task of the second party drives the transfer. It reads from and
+//! writes to the first client's socket by requests, which go through a router if that socket is at another connection
+//! manager. One request per direction is in flight, which gives backpressure.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -33,7 +34,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum connections per address (P7).
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 /// The first byte of a request to read from or write to a proxied socket. The socket's number follows and, for a write,
-/// the data. Empty data means end of stream. No XML begins with these bytes.
+/// the data. Empty data means end of stream. No XML begins with these bytes, which tells these requests from relayed
+/// BOSH requests.
 const READ_REQUEST_TAG: u8 = 0;
 const WRITE_REQUEST_TAG: u8 = 1;
 
@@ -123,6 +125,7 @@ impl Bytestreams {
         let (writes, write_queue) = mpsc::channel(1);
         let host = shared.feature_offer().hosts[0].clone();
         self.sockets.lock().insert(number, SocketQueues { reads, writes });
+        // Both parties request the same address, so they reach the same entity of the `proxy` service.
         let entity = (Some(address.as_str()), "proxy", &*host);
         let connect = Connect { manager: shared.uplink.incarnation(), socket: number };
         let is_second_party = shared.uplink.call_service(entity, connect).await.ok()?.is_some();

@@ -196,6 +196,7 @@ async fn dispatch(
 
 /// Refuses a client that is banned or over its rate limit, and a page whose origin may not open XMPP streams.
 fn admit_request(web: &WebServer, client: IpAddr, route: Route, request: &Request) -> Result<(), HttpError> {
+    // These routes cause a request to a router, so they count against the rate limit of the address.
     let is_costly =
         matches!(route, Route::Upload | Route::Download | Route::AcmeChallenge | Route::Module | Route::Account);
     web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {

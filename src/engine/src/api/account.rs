@@ -163,7 +163,8 @@ impl Account {
     /// loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
         if !self.stored_keys.is_loaded() {
-            // The keys will be cached, so no write of an earlier shard leader may arrive after they are read.
+            // The keys will be cached, so first wait until no write of an earlier shard leader can still arrive. If the
+            // store already knows a newer leader, the event is left to that one.
             ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
             self.load_keys(ports).await?;
         }
@@ -298,8 +299,8 @@ impl Account {
         let mut state = ports.yield_if_fenced(loaded)?;
 
         // A message that the previous leader stored may be retransmitted to this one, which must recognise it. The few
-        // entries loaded so far nearly always cover the deduplication window. If all of them lie inside the window,
-        // the window may contain more.
+        // entries loaded so far nearly always cover the deduplication window. But if the batch is full and all of its
+        // entries lie inside the window, the window may contain more, so all of its keys are loaded.
         let recent_messages = ports.recent().for_account(&self.jid);
         let window_start = ports.remembers_since();
         let is_full_batch = state.recent.len() == INITIAL_DEDUP_ENTRIES as usize;

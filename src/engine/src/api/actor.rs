@@ -1,4 +1,5 @@
-//! The account behind a stanza, for a service that acts on its behalf.
+//! Lets a service, such as a room, ask about the accounts that it acts for: a sender's permanent id, and whether a
+//! recipient's filters would accept a stanza.
 
 use vesta_xmpp::{BareJid, Envelope, StanzaType};
 
@@ -23,7 +24,7 @@ impl Context<'_> {
 
     /// The permanent id of a stanza's sender. A client's presence to a service usually needs no query.
     pub async fn sender_id(&self, sender: &BareJid, stanza: &Envelope) -> Result<AccountId, StoreError> {
-        // Only presence carries its sender's id in a sender stamp.
+        // The sender's router attaches the id to a presence for a service, as a `SenderStamp`. No other stanza has one.
         let stamped_id = SenderStamp::read(stanza, sender);
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         if is_presence && let Some(id) = stamped_id {
@@ -81,7 +82,7 @@ impl Context<'_> {
         let Some(mut account_context) = self.deployment.context(account, no_session, self.ports) else {
             return Ok(RuleSet::default());
         };
-        // The temporary account is not cached, so its reads need not wait for the fence.
+        // The temporary account is not cached, so its reads need not wait for an earlier leader's writes to end.
         account_context.account.load_keys(self.ports).await?;
         let mut rules = Vec::new();
         for filter in &hooks.filters {

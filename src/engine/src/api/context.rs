@@ -91,7 +91,7 @@ impl<'a> Context<'a> {
     }
 
     /// An identifier of the stanza being handled, which stays the same if the stanza is retransmitted to another shard
-    /// leader. An event without an ingress id gets a random identifier.
+    /// leader. An event that the server itself has caused, such as a timer, gets a random identifier.
     pub fn stanza_key(&self) -> String {
         match self.ports.ingress() {
             Some(DedupHash(ingress)) => ingress.to_string(),
@@ -167,7 +167,7 @@ impl<'a> Context<'a> {
         self.ports.fence().generation
     }
 
-    /// Identifies the leadership of the account's shard.
+    /// The generation and term of the shard's leader. The store rejects writes that carry an older fence.
     pub fn fence(&self) -> Fence {
         self.ports.fence()
     }

@@ -88,8 +88,8 @@ pub trait Rules: Debug + Send + Sync {
         None
     }
 
-    /// The domains, bare JIDs and full JIDs whose stanzas the rules may stop. With `None`, an inbox has to read and
-    /// check each of its conversations.
+    /// The domains, bare JIDs and full JIDs whose stanzas the rules may stop. With `None`, the inbox (the list of
+    /// conversations) has to read and check each of its conversations.
     fn filtered_addresses(&self) -> Option<Vec<&str>> {
         None
     }

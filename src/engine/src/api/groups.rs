@@ -1,4 +1,5 @@
-//! Groups that appear in rosters. A user who sees a group, its *viewer*, is subscribed to the presence of its members.
+//! Groups that appear in rosters. An account *sees* a group if its roster shows the group, and is then subscribed to
+//! the presence of the members. The *viewers* of an account are those who see it in a group.
 //!
 //! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges
 //! them into the roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are

@@ -31,7 +31,8 @@ pub struct ArchivedMessage<'a> {
 pub trait Indexer: Send + Sync {
     /// Returns the changes for a message. The writes of earlier messages may be pending, so an indexer works on a
     /// cache, and calls [`Context::wait_for_writes`] before it fills that. An error refuses the message. The exception
-    /// is a database outage while the sender's own copy is being archived.
+    /// is a database outage while the sender's own copy is being archived: that copy is stored later, and `restore`
+    /// then indexes it.
     async fn index(&self, context: &mut Context<'_>, message: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError>;
 
     /// Returns the changes for a message that has bounced although its write was committed, and is now deleted. The
@@ -55,6 +56,8 @@ impl Context<'_> {
     /// leaders.
     pub async fn wait_for_writes(&self) -> Result<(), StoreError> {
         let messages = &self.account.message_store;
+        // Pending message writes must finish first. A distributed store also keeps a separate fence for messages, which
+        // only loading or writing them advances. Until then, an earlier leader's writes could still arrive.
         let needs_barrier = messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed());
         if needs_barrier {
             // An empty write changes nothing. It serves as a barrier behind the account's earlier writes.

@@ -23,7 +23,8 @@ impl Context<'_> {
         observer.observe_message(MessageEvent { kind, time: self.now(), key, party, data: data() });
     }
 
-    /// Reports that the account has read a conversation, up to the message `id` or completely.
+    /// Reports that the account has read a conversation, up to the message `id` or completely. `via` is how it was
+    /// marked as read: `xmpp` or `api`.
     pub fn emit_read(&self, peer: &Jid, id: Option<&str>, via: &str) {
         self.emit_chat_event(MessageEventKind::Read, || {
             let mut fields = vec![

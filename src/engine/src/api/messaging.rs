@@ -39,8 +39,8 @@ impl Context<'_> {
     }
 
     /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. The recipient must
-    /// never wait for the caller in turn: accounts may wait for groups, and both for rooms. Returns `None` if the
-    /// entity does not exist.
+    /// never wait for the caller in turn: to rule out a deadlock, accounts may wait for shared groups, both may wait
+    /// for rooms, and none in the other direction. Returns `None` if the entity does not exist.
     pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
@@ -81,6 +81,7 @@ impl Context<'_> {
         if !full.is_empty() {
             self.ports.fan_out(Arc::new(stanza.clone()), &full);
         }
+        // The flag makes each copy's `to` the recipient's bare JID instead of its session's full JID.
         if !bare.is_empty() {
             stanza.flags.set(Flags::TO_BARE);
             self.ports.fan_out(Arc::new(stanza), &bare);

@@ -23,7 +23,7 @@ impl StoredKeys {
     }
 
     /// Whether the key may have a value. `None` if the keys are not loaded. The list leaves out the keys with
-    /// `UNLISTED_KEY_PREFIX`, so any such key may have a value.
+    /// `UNLISTED_KEY_PREFIX`, of which an inbox can have thousands, so any such key may have a value.
     pub(super) fn contains(&self, key: &str) -> Option<bool> {
         let loaded = self.hashes();
         let hashes = loaded.as_ref()?;

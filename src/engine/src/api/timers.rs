@@ -25,7 +25,8 @@ enum PendingTimer {
     Timer(Arc<dyn Hook<Timer>>),
     /// An IQ request times out, unless `to` sends a response with this `id` first.
     Request { to: Jid, id: String, handler: Arc<dyn Hook<IqResponse>> },
-    /// A request that has its response. It keeps its id until its timer expires.
+    /// A request that has its response. Its timer cannot be cancelled, so the entry reserves the timer's id until it
+    /// expires.
     Answered,
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn take_author(message: &mut Arc<Envelope>) -> Option<AccountId> {
     Some(found)
 }
 
-/// Names the arrival time of a message whose id is dated later.
+/// Records a message's real arrival time, for the case that the time in its stored id lies in the future.
 pub(crate) fn add_arrival_time(message: &mut Envelope, time: Timestamp) {
     message.append(&Element::new(NAMESPACE, "arrived").with("at", time.0.to_string()));
 }
@@ -65,7 +65,8 @@ pub fn arrival_time(id: StoredId, message: &Element) -> Timestamp {
     named_arrival_time(message).unwrap_or(id.arrival_time())
 }
 
-/// The child of a tombstone that keeps the content of `message`.
+/// The element that keeps the content of a retracted `message` inside its tombstone, the stanza that replaces it in the
+/// archive.
 pub fn original(message: &Element) -> Element {
     let content = message.children().filter(|it| it.namespace() != NAMESPACE).cloned();
     Element::new(NAMESPACE, "original").with_children(content)

@@ -1,7 +1,9 @@
 //! Catalogs, by which a service's rooms, nodes or groups are paged, sorted, searched and counted without reading them
 //! all.
 //!
-//! A catalog has an entry for each stored value under one key in one domain.
+//! Each room, node or group stores its settings as a *value* under a fixed key. A catalog has an *entry* for each such
+//! value in one domain, from which lists are served. An *order* is one way of sorting the entries, such as by name, and
+//! a *row* is an entry's place in one order.
 //!
 //! Database triggers on those keys mark an entry as stale whenever its value is written, even by an import or by an
 //! earlier release. The module's background job then derives the entry again. Until then, a reader derives the stale
@@ -27,7 +29,7 @@ pub struct StaleValue {
     pub value: Bytes,
     /// Identifies the value's last change.
     pub change_id: u64,
-    /// Empty unless the value is a group's header.
+    /// Empty unless the value is a shared group's *header*, which describes the group without its members.
     pub group: GroupDetails,
 }
 

@@ -162,7 +162,8 @@ impl AccountDedup<'_> {
         hashes.map(move |hash| self.table.hash_key((self.account, hash)))
     }
 
-    /// Whether all of these stored messages are in the deduplication window, which starts at `since`.
+    /// Whether all of these stored messages are in the deduplication window, which starts at `since`. Each tuple has a
+    /// message's id, its server key and its origin id's hash.
     pub(crate) fn all_in_window(
         self,
         stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
@@ -233,7 +234,8 @@ impl AccountDedup<'_> {
     }
 }
 
-/// The start of the deduplication window, assuming that the clock has always been correct.
+/// The start of the deduplication window by this node's clock: one `ROTATION_INTERVAL` before `now`. It is wrong if the
+/// clock has jumped meanwhile.
 pub fn window_start(now: Timestamp) -> Timestamp {
     Timestamp(now.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64))
 }

@@ -1,9 +1,11 @@
-//! Sizes the [login budget](super::login_budget) by delay-based congestion control. Time is an argument.
+//! Sizes the [login budget](super::login_budget) by delay-based congestion control. The *window* is the number of
+//! stanzas that logins may have in flight. Callers pass the current time in, so this module reads no clock.
 //!
 //! A connection manager knows neither the routers' capacity nor how many managers share them. So it compares the
-//! duration of login steps with the shortest recent one. The window grows while it is in use and that delay is below
-//! [`DELAY_TARGET_S`], and shrinks above it. Both changes are proportional to the distance from the target, and to time
-//! instead of the number of samples, which varies a hundredfold.
+//! duration of login steps with the shortest recent one, the *baseline*. The difference is the *delay*. The window
+//! grows while it is in use and the delay is below [`DELAY_TARGET_S`], and shrinks above it. Both changes are
+//! proportional to the distance from the target, and to time instead of the number of samples, which varies a
+//! hundredfold.
 //!
 //! Growth follows the square root of the window and shrinking is multiplicative, so managers converge on similar
 //! shares.
@@ -14,7 +16,8 @@ use tokio::time::Instant;
 
 /// The window at the start of a burst, in stanzas, unless the floor is higher.
 const INITIAL_SIZE: f64 = 250.0;
-/// Routers that are slow for reasons other than load must still admit logins.
+/// The smallest window, in stanzas per worker thread. Routers that are slow for reasons other than load must still
+/// admit logins.
 const FLOOR_PER_THREAD: f64 = 125.0;
 /// The delay at which the window is stable. A busy router's batching takes about 20 ms of it. The rest is queueing,
 /// which a message meets on each of its hops.
@@ -117,9 +120,11 @@ impl LoginWindow {
         let (weight, target_s) =
             if probe == Probe::Queries { (QUERIES_EWMA_WEIGHT, QUERIES_DELAY_TARGET_S) } else { (1.0, DELAY_TARGET_S) };
         let average_s = last.average_s + weight * (sample_s - last.average_s);
-        // The queue that a long storm causes must not become the baseline.
+        // The baseline does not drift while the window is in use and can still shrink. Otherwise the queueing delay of
+        // a long login storm would become the baseline.
         let drift_s = if self.is_busy(now) && self.size > self.floor { 0.0 } else { BASELINE_DRIFT * elapsed_s };
         let baseline_s = average_s.min(last.baseline_s + drift_s);
+        // Only a delay that both the average and the newest sample show counts.
         let delay_s = average_s.min(sample_s) - baseline_s;
         let headroom = (1.0 - delay_s / target_s).clamp(-1.0, 1.0);
         (Latency { average_s, baseline_s, headroom, sampled_at: now }, elapsed_s)

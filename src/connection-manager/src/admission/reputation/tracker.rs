@@ -76,17 +76,20 @@ impl ReputationTracker {
         match report {
             Ok(report) => {
                 *self.remote_connections.lock() = report.connection_counts;
+                // While the shared store stays available, its list of bans is authoritative.
                 if was_available == Some(true) {
                     self.local.replace_bans(&report.bans);
                     return;
                 }
                 tracing::info!("limits are shared with the other connection managers");
-                // The shared store may have lost its data, so publish the bans again.
+                // The shared store has just become available and may have lost its data. So the local bans are
+                // published instead of replaced. The next exchange fetches the complete list.
                 for (address, left) in self.local.bans() {
                     let _ = timeout(STORE_SYNC_TIMEOUT, shared.ban(address, left)).await;
                 }
             }
             Err(reason) => {
+                // The other managers' counts can no longer be updated, so they stop counting against the limits.
                 self.remote_connections.lock().clear();
                 if was_available != Some(false) {
                     tracing::warn!(%reason, "Redis is unavailable; limits apply per connection manager until it is back");
@@ -110,7 +113,8 @@ impl ReputationTracker {
         shared.unwrap_or_else(|| self.local.failed_logins.failures(address, account, Instant::now()))
     }
 
-    /// Records a failed login and returns the new counts.
+    /// Records a failed login and returns the new counts. The local store counts it too, so that the fallback has the
+    /// failures if the shared store fails.
     pub(crate) async fn record_failure(&self, address: IpAddr, account: &BareJid) -> LoginFailureCounts {
         let now = Instant::now();
         self.local.failed_logins.record_failure(address, account, now);

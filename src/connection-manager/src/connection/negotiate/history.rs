@@ -1,4 +1,7 @@
 //! Records a stream's login attempts for the login history.
+//!
+//! An attempt is *pending* from the first verdict on a credential until its outcome is known. A denial, a failed bind
+//! or the end of the negotiation finishes it, which writes it to the manager's buffer for the routers.
 
 use vesta_common::logins::{LoginAttempt, LoginOutcome, SESSION_LIMIT_TEXT};
 use vesta_xmpp::negotiation::receiving::FailureCause;
@@ -14,6 +17,7 @@ use super::{AbortReason, Negotiation};
 #[derive(Debug, Default)]
 pub(super) struct PendingAttempt {
     account: Option<BareJid>,
+    /// Whether the attempt was delayed because of earlier failed logins.
     pub(super) was_delayed: bool,
 }
 
@@ -27,6 +31,7 @@ pub(super) fn outcome_if_rejected(credential: &Credential) -> LoginOutcome {
     }
 }
 
+/// The outcome to record for a negotiation that has ended without a session.
 fn outcome_of_abort(abort: &AbortReason) -> LoginOutcome {
     match abort.stream_error().map(|error| error.condition) {
         None | Some(StreamCondition::ConnectionTimeout) => LoginOutcome::Incomplete,
@@ -57,7 +62,9 @@ impl Negotiation {
         });
     }
 
+    /// Finishes the pending attempt after a router has refused the bind.
     pub(super) fn record_bind_error(&mut self, error: &StanzaError) {
+        // The session limit is also a `resource-constraint` error, so only its text identifies it.
         let outcome = if error.text.as_deref() == Some(SESSION_LIMIT_TEXT) {
             LoginOutcome::SessionLimit
         } else if error.condition == Condition::ResourceConstraint {
@@ -84,8 +91,9 @@ impl Negotiation {
         }
     }
 
-    /// The refusal that has ended the login, unless a router's answer has caused it and is recorded already. A refusal
-    /// from which the client recovers with another mechanism is never recorded.
+    /// The outcome of a refusal that has ended the login and is not in the history yet, such as that of a malformed
+    /// SASL message. `None` if nothing was refused, or if a router has refused, because its answer is recorded already.
+    /// A refusal from which the client recovers with another mechanism is never recorded.
     fn unrecorded_refusal(&self, abort: &AbortReason) -> Option<LoginOutcome> {
         let Some(last) = self.state_machine.last_failure() else {
             let outcome = outcome_of_abort(abort);
@@ -95,6 +103,7 @@ impl Negotiation {
             return (is_refusal && !is_recorded).then_some(outcome);
         };
         match last.cause {
+            // A router's verdict is recorded already, and an exchange that the client has aborted is no refusal.
             FailureCause::Verdict | FailureCause::Aborted => None,
             FailureCause::ChannelBinding => Some(LoginOutcome::ChannelBinding),
             _ => Some(LoginOutcome::InvalidRequest),

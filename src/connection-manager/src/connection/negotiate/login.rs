@@ -81,7 +81,8 @@ impl Negotiation {
         [self.state_machine.mechanism(), version, group, device, &address, transport].join(" ").into()
     }
 
-    /// The hash functions for which an imported account has no verifier. Empty if the routers give no definite answer.
+    /// The hash functions for which an imported account has no SCRAM verifier. It asks a router for the salt of each.
+    /// Empty if the routers give no definite answer.
     pub(super) async fn missing_verifiers(&self, account: BareJid) -> Vec<Hash> {
         let mut missing = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
@@ -110,13 +111,15 @@ impl Negotiation {
             // Delay before the request, so that right and wrong passwords wait equally long (T11).
             self.delay_after_failures(&account).await;
         }
+        // The account is known only now, so check whether an administrator has asked to trace it.
         if self.login.trace.sampling != Sampling::OnDemand {
             self.login.trace = self.login.trace.sample_if_traced(account.as_str());
         }
         let verdict = match self.admit_login(LoginStep::Authenticate).await {
             Ok(()) => {
-                // The older `Ask` frame cannot make the router add missing SCRAM verifiers after a PLAIN login. So
-                // `is_internal` permits that frame only if all accounts have all their verifiers.
+                // `is_internal` lets the uplink send the older `Ask` frame instead of `Login`. `Ask` cannot make the
+                // router add missing SCRAM verifiers after a PLAIN login, so it is permitted only if all accounts have
+                // all their verifiers.
                 let is_internal = self.state_machine.policy().scram && !self.state_machine.policy().partial_verifiers;
                 let is_kerberos = self.state_machine.mechanism() == gssapi::NAME;
                 let verdict =
@@ -161,7 +164,8 @@ impl Negotiation {
             }
             Verdict::Denied(SaslCondition::TemporaryAuthFailure) | Verdict::Redirect(_) => ResultLabel::Unavailable,
             Verdict::Denied(_) => {
-                // A ticket cannot be guessed, and a stale keytab must not get a whole office banned.
+                // An invalid Kerberos ticket, which names no user, does not count towards a ban. A ticket cannot be
+                // guessed, and a stale keytab on the server would get all users behind one address banned.
                 let is_invalid_ticket = account.local().is_none() && self.state_machine.mechanism() == gssapi::NAME;
                 if !is_invalid_ticket {
                     self.admission_guard.record_login_failure(account).await;
@@ -173,6 +177,7 @@ impl Negotiation {
     }
 
     /// Asks a router for a new session. The inner error refuses only this bind, whereas the outer one ends the stream.
+    /// `flags` are the session flags that Bind 2 features set.
     pub(super) async fn bind(
         &mut self,
         account: BareJid,
@@ -191,6 +196,7 @@ impl Negotiation {
             self.record_bind_error(error);
         }
         match bound {
+            // The router no longer accepts the login itself, so another bind on this stream would fail too.
             Err(error) if error.condition == Condition::NotAuthorized => {
                 let reason = error.text.unwrap_or_default();
                 Err(AbortReason::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))

@@ -76,6 +76,7 @@ pub(super) struct Negotiation {
     stream_id: StreamId,
     login: Login,
     pending_attempt: PendingAttempt,
+    /// The domain that the client's stream header names, for the log.
     requested_domain: Option<String>,
     registration: Registration,
 }
@@ -122,6 +123,7 @@ impl Negotiation {
     pub(super) fn new(shared: Arc<ManagerState>, transport: Transport, admission_guard: AdmittedConnection) -> Self {
         let mut state_machine =
             Receiving::new(shared.feature_offer()).with_host_offers(shared.features_by_host.load_full());
+        // SASL2 needs the `Login` frame, which an older router lacks during a rolling upgrade.
         if !shared.uplink.supports_login_frames() {
             state_machine.disable_sasl2();
         }
@@ -210,6 +212,7 @@ impl Negotiation {
         match self.encryption {
             Encryption::Starttls => Ok(None),
             Encryption::Direct => Ok(Some(self.accept_direct_tls().await?)),
+            // The HTTP layer or a proxy has done TLS, so there is no client certificate and no channel binding.
             Encryption::External => {
                 let certificate_accounts = Vec::new();
                 self.set_tls_properties(certificate_accounts);
@@ -445,7 +448,7 @@ impl Negotiation {
         self.accept_tls(hello).await
     }
 
-    /// Sends `error` instead of `<proceed/>`.
+    /// Sends `error` instead of `<proceed/>`, which is still in the output buffer and is discarded.
     fn refuse_tls(&mut self, error: StreamError) -> AbortReason {
         self.output.clear();
         close::write_error(&mut self.output, &error);
@@ -467,6 +470,7 @@ impl Negotiation {
         // The error is only logged, because there is no stream to carry it before TLS.
         let refuse = |Overloaded| AbortReason::Refused(overload_error());
         if let Err(overloaded) = self.admit_login(LoginStep::Handshake).await {
+            // Drop the socket, so that `run` writes nothing in plaintext.
             self.transport = None;
             return Err(refuse(overloaded));
         }
@@ -504,7 +508,9 @@ impl Negotiation {
         Ok(bindings)
     }
 
-    /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates.
+    /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates. The
+    /// host is the one in the stream header after STARTTLS, or else the one in the SNI `server_name`, or else the
+    /// first.
     fn client_ca(&self, server_name: Option<&str>) -> Option<(String, ClientCa)> {
         let is_addressed = |host: &str| match (self.state_machine.host(), server_name) {
             (Some(addressed), _) => addressed.as_str() == host,

@@ -20,6 +20,7 @@ pub(super) struct Registration {
     /// The accepted `<preauth/>`. Routers keep no state for the stream, so this element is added to the registration
     /// request.
     invitation: Option<Box<Element>>,
+    /// Whether the deadline has been extended by `FORM_TIME`.
     has_form: bool,
 }
 
@@ -53,7 +54,8 @@ impl Negotiation {
             }
             return Ok(answer);
         }
-        // A client with an invitation may show a form of its own.
+        // A person needs time to fill in the form. A client with an invitation gets that time too, because it may show
+        // a form of its own without asking for one.
         if asks_for_form || preauth.is_some() {
             self.allow_time_for_form();
         }

@@ -1,7 +1,11 @@
 //! Decides how many sessions a connection manager moves away, and which. No I/O, clock or randomness.
 //!
 //! A manager cannot choose where a client reconnects, because the load balancer does. So the planner starts with a few
-//! clients, and goes on only while they resume and the managers below the mean gain sessions.
+//! clients, and goes on only while they resume and the managers below the mean number of sessions gain some.
+//!
+//! The planner decides once per *step*. An *attempt* is the run of steps between two pauses. A *scale-up* is the moment
+//! when a manager becomes ready. A client that was asked to reconnect has *moved* if it resumes at another manager, and
+//! has *returned* if it resumes at this one.
 //!
 //! Rebalancing terminates with any load balancer: [`rank`] admits a session at most twice after each manager that
 //! becomes ready.
@@ -116,6 +120,7 @@ impl Decision {
 #[derive(Debug)]
 pub(super) struct Planner {
     config: RebalanceConfig,
+    /// The time of the last disturbance, from which the configured delay counts.
     disturbed_at: u32,
     other_manager_count: usize,
     seconds_since_scale_up: u32,
@@ -187,6 +192,7 @@ impl Planner {
     /// failures.
     fn track_membership(&mut self, now: u32, cluster: &Cluster) {
         let seconds = cluster.seconds_since_scale_up();
+        // This time only grows, unless a manager has become ready. Late reports can lower it a little too.
         let is_scale_up = seconds.saturating_add(REPORT_LAG_SECONDS) < self.seconds_since_scale_up;
         if is_scale_up {
             self.failures.clear();
@@ -201,7 +207,8 @@ impl Planner {
 
     /// Why no client may be moved now: a pause, or a recent disturbance.
     fn obstacle(&self, now: u32) -> Option<State> {
-        // Without this minimum, clients that were just moved could seem older than the new manager.
+        // The delay is at least two steps, because a new manager's reported age lags. Otherwise the streams of clients
+        // that were just moved could seem older than the scale-up, and `rank` would move them again.
         let delay = self.config.delay_seconds.max(2 * STEP_SECONDS);
         if let Some(pause) = self.pause
             && now < pause.until
@@ -325,9 +332,11 @@ pub(super) struct Rank {
 ///
 /// A stream that began after the last scale-up normally stays, because the load balancer could already have sent it to
 /// the new manager. That covers the sessions that were moved, so no manager needs to know what the others have done.
-/// The exception is a resumed stream that began before the second pass, which may be moved once more.
+/// The exception is the *second pass*, which starts `SECOND_PASS_SECONDS` after the scale-up. A resumed stream that
+/// began before it may be moved once more.
 pub(super) fn rank(candidate: Candidate, seconds_since_scale_up: u32) -> Option<Rank> {
     let Candidate { stream_seconds, was_resumed, disruption } = candidate;
+    // A stream that is younger than the scale-up may result from an earlier move.
     let is_second_move = stream_seconds < seconds_since_scale_up;
     let seconds_since_second_pass = seconds_since_scale_up.checked_sub(SECOND_PASS_SECONDS);
     let is_in_second_pass = seconds_since_second_pass

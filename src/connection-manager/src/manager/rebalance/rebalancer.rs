@@ -1,4 +1,7 @@
 //! Carries out the planner's decisions, and tells it what became of the clients.
+//!
+//! The caller sends this manager's `report` to the routers, and passes their answers to `step`. The answers carry the
+//! other managers' loads, from which the planner decides how many streams to end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +25,7 @@ pub struct Rebalancer {
     ready_since_s: Option<u32>,
     /// The sum of the shards' terms at the last step. It rises with each change of a leader.
     term_sum: u64,
-    /// Bounded by the rate times [`plan::RESUME_WAIT_SECONDS`].
+    /// The clients whose outcome is still open. Bounded by the configured rate times [`plan::RESUME_WAIT_SECONDS`].
     reconnections: Vec<Reconnection>,
 }
 
@@ -79,7 +82,8 @@ impl Rebalancer {
         if has_new_leader || !routers.are_complete || answers.iter().any(RouterAnswer::shows_disturbance) {
             planner.record_disturbance(now_s);
         }
-        // A late answer skips this step, but does not restart the delay: a cluster that needs relief is often slow.
+        // If a linked router has not answered in time, this step is skipped. That is no disturbance, which would
+        // restart the planner's delay, because an overloaded cluster is often slow.
         let answer = if answers.len() >= routers.count { answers.first() } else { None };
         let Some(own) = own else { return self.set_state(State::Waiting) };
         let Some(answer) = answer else { return self.set_state(State::Waiting) };

@@ -1,5 +1,5 @@
-//! A client's state (XEP-0352) and its responsiveness. Each change is reported to the router, which holds the CSI
-//! buffer.
+//! A client's state (XEP-0352) and its responsiveness. Each change is reported to the router, which holds back an
+//! inactive client's unimportant stanzas.
 
 use std::sync::Arc;
 
@@ -10,8 +10,9 @@ use vesta_xmpp::stream_error::StreamCondition;
 
 use super::{Activity, Session, State};
 
-/// A client counts as unresponsive when it has not answered an ack request for this long, which is the next periodic
-/// check.
+/// A client counts as unresponsive when it has not answered an ack request for this many seconds. That is just below
+/// the default interval of the periodic checks, so the second check that finds the request unanswered reports the
+/// client.
 const UNRESPONSIVE_AFTER_S: u32 = 8;
 
 /// A client state to report to the router.
@@ -35,6 +36,7 @@ impl Session {
         let half_timeout_s = timeout_s / 2;
         let is_past_half_of_timeout = half_timeout_s > 0 && delay_s >= half_timeout_s;
         if is_lost {
+            // A resumable client then sees a broken connection instead of the error, so that it resumes.
             management.is_resumption_expected = management.resumption_timeout_s().is_some();
             let error = StreamError::new(StreamCondition::ConnectionTimeout);
             state.end_with(EndReason::Lost, error.with_text("The client did not answer an ack request."));

@@ -1,5 +1,8 @@
 //! An established link to one router, with the sessions that wait for capacity on it and the requests that wait for an
 //! answer.
+//!
+//! A router that needs to know whether the manager has taken a stanza gives it a *receipt number*. The manager confirms
+//! these numbers cumulatively, and lists those whose stanzas it has refused.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -97,7 +97,9 @@ enum Activity {
     Inactive,
 }
 
-/// The session's attachment to its shard's leader.
+/// The session's attachment to its shard's leader. To attach a session, the manager *announces* it: it sends the
+/// session's id and sequence numbers. `Attachment::Detached` concerns the link to the router, whereas `Phase::Detached`
+/// concerns the client's connection.
 #[derive(Debug, Default)]
 pub(super) enum Attachment {
     /// No leader is known or linked. The client's frames stay queued.
@@ -143,6 +145,7 @@ impl Attachment {
     }
 }
 
+/// The stage of the session's life, as far as its client's connection is concerned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Phase {
     #[default]
@@ -272,14 +275,16 @@ impl Session {
         }
         let is_next_in_sequence = target.sequence.0 == state.last_received_sequence.0 + 1;
         if !is_next_in_sequence {
+            // A gap is a lost frame only on the attached link. Otherwise an announcement is already under way, after
+            // which the leader resends the frames.
             let is_attached = matches!(state.attachment, Attachment::Attached(_));
             return if is_attached { DeliveryOutcome::SequenceGap } else { DeliveryOutcome::Refused };
         }
         state.queue_frame(target.sequence, stanza, entry, limits, write)
     }
 
-    /// Marks the client's input up to `sequence` as accepted by the router. Returns whether the session is over and can
-    /// be removed.
+    /// Marks the client's input up to `sequence` as accepted by the router. `uncommitted_count` further frames are
+    /// processed, but wait for a Raft commit. Returns whether the session is over and can be removed.
     ///
     /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted
     /// one that the session announced. A late ack from the old leader would drop some of those frames before they are
@@ -305,6 +310,7 @@ impl Session {
         if is_ack_awaited || has_regained_capacity {
             state.wake();
         }
+        // The ack may have made room for unsent input, and uncommitted input may need a request to commit.
         if state.inbound_window.has_unsent() || uncommitted_count > 0 {
             state.send_pending(self);
         }
@@ -580,6 +586,7 @@ impl State {
         if let Some(management) = &mut self.stream_management {
             management.schedule_restore(needs_restore.then_some(self.last_received_sequence));
         }
+        // A new leader assumes an active and responsive client, so only another state is reported again.
         if self.activity == Activity::Inactive {
             self.activity = Activity::BecameInactive { is_repeated: true };
         } else if self.activity == Activity::Active && self.is_unresponsive() {

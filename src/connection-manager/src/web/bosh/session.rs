@@ -1,6 +1,9 @@
 //! One BOSH session: the order of requests, held requests, retransmission and timeouts (XEP-0124 §7 to §14). No I/O and
 //! no clock.
 //!
+//! The server can send only in a response, so it *holds* the newest request open until there is output or the wait
+//! ends. Requests are numbered consecutively by their `rid`.
+//!
 //! A browser that loads another page closes its held request, and continues with the next id. So a request whose
 //! connection has closed gets no payload. If its response already had a payload, that payload is queued again for the
 //! next request.
@@ -114,6 +117,7 @@ impl Session {
             input: stream_start[..].into(),
             stream_start,
             creation_attributes: creation_attributes(sid, body.rid, wait, hold),
+            // `hold` is 0 or 1.
             wait_timeout: wait * hold as u32,
             next_rid: body.rid + 1,
             held_request: Some((Request::new(body.rid, reply), now + LONG_POLL_WAIT_MAX)),
@@ -129,6 +133,7 @@ impl Session {
         }
     }
 
+    /// Whether the session has ended, and its last input has been written to the stream.
     pub(super) fn is_finished(&self) -> bool {
         self.is_finished && self.input.is_empty()
     }

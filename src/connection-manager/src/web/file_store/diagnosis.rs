@@ -99,7 +99,8 @@ fn region_remedy(region: &str) -> String {
     )
 }
 
-/// The remedy for an error without an S3 error document.
+/// The remedy for an error without an S3 error document. It is chosen by phrases in the error texts of `object_store`,
+/// its HTTP client and rustls.
 fn transport_remedy(text: &str, kind: Option<ErrorKind>) -> &'static str {
     let has = |part| text.contains(part);
     if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
@@ -111,7 +112,8 @@ fn transport_remedy(text: &str, kind: Option<ErrorKind>) -> &'static str {
     } else if has("Failed to read token file") {
         "Correct AWS_WEB_IDENTITY_TOKEN_FILE, or the file's permissions"
     } else if has("POST REDACTED") {
-        // The client hides only the URL of STS, because that contains the token.
+        // `object_store` redacts only the URL of STS, the AWS service that issues temporary credentials, because that
+        // URL contains the token.
         "STS is unavailable. Check the network, and AWS_ENDPOINT_URL_STS if it is set"
     } else if has("redirect without LOCATION") {
         WRONG_REGION

@@ -73,6 +73,7 @@ fn page_request(web: &WebServer, scheme: Scheme, client: IpAddr, request: &Reque
         has_tls: scheme == Scheme::Https,
         ..PageRequest::default()
     };
+    // Only this manager knows whether it serves the chat page, so it tells the router.
     if web.config.chat.as_ref().is_some_and(|it| chat::is_installed(&it.directory)) {
         forwarded.headers.push(Header { name: CHAT_PAGE_HEADER.into(), value: "1".into() });
     }
@@ -99,6 +100,7 @@ fn incomplete_body_error() -> HttpError {
     HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
 }
 
+/// The headers that the router gets: those in `FORWARDED_HEADERS`, and the requested host.
 fn forwarded_headers(request: &Request) -> Vec<Header> {
     let host = caller::authority(request).map(|it| Header { name: "host".into(), value: it.as_str().into() });
     let headers = request.headers().iter().filter(|(name, _)| FORWARDED_HEADERS.contains(&name.as_str()));
@@ -146,7 +148,8 @@ async fn call_router(
 /// Builds the HTTP response from the first part of the router's response. Returns `None` if its status or one of its
 /// headers is invalid.
 ///
-/// Each further part is fetched when the client has taken the previous one, so a slow download needs no buffer.
+/// A part with a `continuation` is followed by another, which only the same router has. Each further part is fetched
+/// when the client has taken the previous one, so a slow download needs no buffer.
 fn to_http_response(web: Arc<WebServer>, router: PageRouter, first: PageResponse) -> Option<Response> {
     let mut head = Response::builder().status(u16::try_from(first.status).ok()?);
     for Header { name, value } in first.headers {

@@ -38,6 +38,7 @@ pub(crate) fn respond(
     let http = base.as_str().trim_end_matches('/');
     let websocket = Link {
         rel: "urn:xmpp:alt-connections:websocket",
+        // `http` becomes `ws`, and `https` becomes `wss`.
         href: format!("{}/ws", http.replacen("http", "ws", 1)),
         priority: WEBSOCKET_PRIORITY,
     };

@@ -1,9 +1,9 @@
 //! Deletes stored files for which the routers have no metadata record: the file has expired, its account was removed,
 //! or its upload was not completed.
 //!
-//! The job `file-sweep` visits the folders that the routers name as due. The rare job `file-scan` visits all folders.
-//! It finds the objects that the database does not know, as after a restore, and makes the routers schedule the files
-//! of earlier releases and of imports.
+//! Each account has one folder. The job `file-sweep` visits the folders that the routers name as *due*, because a file
+//! in them may have to be deleted. The rare job `file-scan` visits all folders. It finds the objects that the database
+//! does not know, as after a restore, and makes the routers schedule the files of earlier releases and of imports.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -56,7 +56,8 @@ async fn run_job(web: &WebServer, files: &Files, name: &str, folders: Folders) {
     }
 }
 
-/// Sweeps `folders` on all hosts, if the job was requested or this manager has its turn.
+/// Sweeps `folders` on all hosts, if an administrator has requested the job, or if it is due and this manager gets its
+/// lease.
 async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger: Trigger) -> Result<(), StanzaError> {
     let state = SharedState::new(&web.shared);
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
@@ -65,6 +66,7 @@ async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger:
             Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
             Folders::All => {
                 let last_scan = state.get(LAST_SCAN_KEY).await?.and_then(|it| it.parse().ok()).unwrap_or(0);
+                // A scan is due `SWEEPS_PER_SCAN` sweep intervals after the last one.
                 let is_scan_due = now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs();
                 if !is_scan_due {
                     return Ok(());

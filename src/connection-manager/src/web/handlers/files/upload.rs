@@ -52,6 +52,7 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
             format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
         return Err(web.over_quota_error(text));
     };
+    // A random id of this `PUT`, by which the router tells its claim on the slot from another request's.
     let attempt = random::encode_hex(&random::bytes::<8>());
     let id = file.id.clone();
     let media_type = value(header::CONTENT_TYPE).map(Into::into);
