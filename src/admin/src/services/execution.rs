@@ -23,6 +23,7 @@ impl Admin {
         let ignored_fields = remove_ignored_input(command, &mut input);
         let domain = self.authorize(caller, command, &mut input).await?;
         validation::validate_input(&command.inputs, &input)?;
+        // A password that is entered on a web page has a minimum length of its own.
         if caller.front_end == "console"
             && name.starts_with("user.")
             && let Some(Value::String(password)) = input.get("password")
@@ -30,6 +31,7 @@ impl Admin {
             self.check_web_password(&domain, password)?;
         }
         let call = Call { admin: self.clone(), caller: caller.clone() };
+        // A plain read changes nothing, so it gets no audit entry and may be cancelled.
         if command.effect == Effect::Read {
             return command.execute(call, input).await;
         }

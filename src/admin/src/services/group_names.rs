@@ -79,7 +79,8 @@ impl Admin {
         Ok(())
     }
 
-    /// Calls `edit` with each list that names the group, and its position there. Returns whether there was one.
+    /// Calls `edit` with each rule's list of senders or recipients that names the group, and with the group's position
+    /// in that list. Stores the changed rules, and returns whether any rule named the group.
     async fn edit_rules(&self, host: &str, group: &str, edit: impl Fn(&mut Vec<Value>, usize)) -> Result<bool> {
         let mut entries = self.load_setting_entries().await?;
         let names_group = |pattern: &Value| pattern.as_str().is_some_and(|text| is_group(text, host, group));

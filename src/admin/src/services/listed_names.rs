@@ -123,6 +123,7 @@ impl Admin {
 
     /// Fails if a new account of this name would get rights that the caller cannot grant.
     pub(crate) async fn check_may_assign_name(&self, caller: &Caller, name: &BareJid) -> Result<()> {
+        // If the account exists, the caller cannot get its name, so there is nothing to protect.
         if caller.rank() == Role::Administrator || self.store.account_exists(name).await? {
             return Ok(());
         }
@@ -136,7 +137,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Lets a provider create an account of a retired name.
+    /// Removes a name's mark as retired, so that an identity provider can create an account with that name.
     pub(crate) async fn end_retirement(&self, name: &BareJid) -> Result<()> {
         if self.is_listed_in_file(name) {
             // Finish a pending removal first, because it would retire the name again.

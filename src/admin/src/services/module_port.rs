@@ -182,7 +182,7 @@ impl Server for ModulePort {
         deleted
     }
 
-    // The released names, for extensions.
+    // Earlier names of three methods above. They stay because extensions use them.
 
     async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
         Ok(self.require_may_manage(account).await?)

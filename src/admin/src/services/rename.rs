@@ -1,4 +1,4 @@
-//! Runs the steps of a rename.
+//! Renames an account.
 //!
 //! One transaction moves the account and records the rename as pending. Every later step is idempotent, so any router
 //! can complete it:
@@ -44,6 +44,8 @@ pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
 pub(crate) async fn begin(admin: &Admin, rename: &Rename) -> Result<()> {
     finish_removal(admin, &rename.new).await?;
     for _ in 0..DRAIN_ATTEMPTS {
+        // `Drain` closes the account's sessions. Its answer is `Some` until they have ended and their unacked messages
+        // are stored.
         let is_drained = admin.request(&rename.old, rename.step(RenameStep::Drain)).await?.is_none();
         if is_drained {
             break;
@@ -69,15 +71,20 @@ pub(crate) async fn complete(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
 async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> {
     let Some(pending) = read_pending(admin, rename).await? else { return Ok(()) };
     let call = admin.unrestricted_module_call();
+    // An account without a stored id has its name as its id. That id must stay the old name.
     admin.store.keep_id_after_rename(rename).await?;
+    // This block is step 1. Its last call clears `blocks_login`, so a later attempt skips the block.
     if pending.blocks_login {
+        // The new name's shard loads the moved account, and revokes its derived credentials.
         admin.request(&rename.new, rename.step(RenameStep::Adopt)).await?;
         update_holders(admin, &call, rename).await?;
         admin.replace_in_settings(&rename.old, Some(&rename.new)).await?;
         admin.store.readdress_conversations(rename, &admin.hosts()).await?;
+        // Contacts on other servers know only the old address, so their subscriptions are replaced.
         admin.request(&rename.new, rename.step(RenameStep::Resubscribe)).await?;
         admin.store.allow_login_after_rename(rename).await?;
     }
+    // Step 2. The log of cache invalidations must not keep the old name.
     admin.store.forget_invalidations_of(&rename.old).await?;
     call.reload_after_rename(&rename.new, rename).await?;
     for module in CommandSet::get().modules.account_data() {
@@ -107,8 +114,8 @@ async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &
     Ok(())
 }
 
-/// Updates each account and service entity that has the old address. The search repeats, because a holder may be
-/// renamed meanwhile.
+/// Replaces the old address in its *holders*: the accounts and service entities, such as rooms, whose roster or data
+/// contains it. The search repeats until it finds no new holder, because a holder may itself be renamed meanwhile.
 async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
     let engine = call.engine();
     let mut keys = BTreeSet::new();

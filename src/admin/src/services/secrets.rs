@@ -50,6 +50,7 @@ impl Admin {
             let new = json!(without_path(&webhook.url)).to_string();
             self.store.replace_in_audit_inputs("webhook.", &old, &new).await?;
         }
+        // `count` secrets were rewritten. Their plaintext stays in the database files until these are purged.
         if count > 0 {
             let is_purged = self.store.purge_deleted().await?;
             if !is_purged {

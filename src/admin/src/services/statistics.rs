@@ -1,5 +1,6 @@
-//! Records daily usage statistics per domain. Each router adds its own counts. The totals that need a query are
-//! computed by whichever router gets the lease. The same periodic job deletes expired rows.
+//! Records daily usage statistics per domain, with three periodic jobs. Each router *flushes* its own counts to the
+//! database. The *roll-up* computes the totals that need a query, and deletes expired rows. The third job measures
+//! storage use. The last two run on whichever router gets their lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,8 +1,7 @@
-//! Keeps the index of users' names up to date. A search updates it before reading it, and a background task keeps that
-//! backlog short.
+//! Keeps the index of users' names up to date. A row is *stale* until the names from the account's vCard have been
+//! copied into it. A search updates the stale rows before it reads the index, and a background task keeps them few.
 //!
-//! SQL triggers mark an account's row as stale when its vCard is written, which covers imports and routers of earlier
-//! releases.
+//! SQL triggers mark a row as stale when the vCard is written, which covers imports and routers of earlier releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

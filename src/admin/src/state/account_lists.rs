@@ -10,7 +10,8 @@ use super::settings::Entry;
 use crate::error::Result;
 
 const ALLOWED_KEY: &str = "modules.access_lists.allowed";
-/// A block follows a rename, and outlives a removal as a ban does.
+/// The list of blocked addresses. A rename changes the address in it. A removal leaves the address, so that the name
+/// stays blocked.
 pub(crate) const BLOCKED_KEY: &str = "modules.access_lists.blocked";
 /// Replaces the last allowed address, because an empty list allows everyone.
 const NOBODY: &str = "nobody.invalid";
@@ -50,7 +51,8 @@ fn replace(list: &[String], old: &BareJid, new: Option<&BareJid>) -> Vec<String>
     list.iter().filter_map(replace_item).collect()
 }
 
-/// Whether a rule favours its senders and recipients. Other rules restrict them, and stay with the name as bans do.
+/// Whether a rule favours its senders and recipients. Any other rule restricts them, so it keeps the name of a removed
+/// or renamed account.
 pub(crate) fn is_permissive(rule: &Rule) -> bool {
     matches!(rule.action, Action::Allow | Action::AutoAccept)
 }

@@ -115,8 +115,8 @@ impl Admin {
         self.request(account, admin_requests::FinishRemoval {}).await
     }
 
-    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a
-    /// payload is returned as an empty element.
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. `is_set` selects the
+    /// type `set` instead of `get`. A result without a payload is returned as an empty element.
     pub(crate) async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
             Ok(CommandOutcome::Answered(answer)) => Ok(answer),

@@ -1,4 +1,7 @@
 //! The interface to the server's configuration.
+//!
+//! An `Entry` is one row of the run-time settings in the database. Five methods exist twice: the released one fails
+//! with plain text, and its counterpart with a `Notice`, whose code lets the console translate it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -228,6 +228,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
         call.store.set_sso_role(&account, None).await?;
     }
     call.change_role(&account, None, NO_PROVIDER).await?;
+    // A provider grants the role again while the user stays in its group, so the answer warns about that.
     let Some((.., provider)) = roles.iter().find(|(.., provider)| !provider.is_empty()) else {
         return done!("role-revoked", "{account} has no role.", account);
     };
@@ -297,8 +298,8 @@ struct Issued {
     token: String,
 }
 
-/// Fails if the caller is an account whose granted role does not cover `grant`. Such a token would be refused at its
-/// first use.
+/// Fails if the caller is an account whose granted role does not cover `grant`. An account's token is checked against
+/// that role at each use, so this token would never work. A role from single sign-on is not a granted role.
 async fn check_caller_may_issue(call: &Call, grant: &Grant) -> Result<()> {
     let Some(account) = &call.caller.account else { return Ok(()) };
     let is_covered = call.grant_of(account).await?.is_some_and(|own| own.covers(grant));

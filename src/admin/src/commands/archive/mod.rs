@@ -191,8 +191,9 @@ async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Mes
     Ok(messages)
 }
 
-/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above
-/// that message: its id, and its archive's name with a space appended. Without a cursor, the bound is `end`.
+/// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Messages are ordered by id, and then by
+/// archive. Returns the exclusive upper bound just above that message: its id, and its archive's name with a space
+/// appended, which sorts directly after the name. Without a cursor, the bound is `end`.
 fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
@@ -205,7 +206,8 @@ async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> R
     Ok(paging.build_page(messages, |message| format!("{} {}", message.id.0, message.archive)))
 }
 
-/// One user's messages in rooms, newest first. A page is short if the scan has reached its limit.
+/// One user's messages in rooms, newest first. A `Scan` makes a limited number of queries, so a page can be short and
+/// still have a next page.
 async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
     let (owner, mut query) = selection.validate(call)?;
     let mut messages = Vec::new();

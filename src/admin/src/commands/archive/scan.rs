@@ -1,4 +1,13 @@
 //! Searches archives from the newest message backwards, with a bounded number of queries.
+//!
+//! A `Scan` reads in one of three ways:
+//!
+//! - `merge` reads each archive separately. It suits a small number of archives.
+//! - `search_newest` reads the newest messages of all domains together, and skips those of other domains.
+//! - `search_index` asks the full-text index, if there is one and the search has text.
+//!
+//! Each returns `None` if it has searched all messages. If it stops early, it returns the lowest id that it has
+//! covered.
 
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -15,6 +24,7 @@ use crate::command_registry::Call;
 use crate::error::{ErrorKind, Result};
 
 const BATCH_SIZE: u32 = 100;
+/// The number of queries after which `merge` stops, unless it needs more to read each archive twice.
 const BATCHES_MAX: u64 = 1_000;
 /// Each search of a domain's full-text index takes several statements, so there are fewer and larger ones.
 const INDEX_BATCH_SIZE: u32 = 500;
@@ -25,16 +35,17 @@ const SEPARATE_ARCHIVES_MAX: u64 = 500;
 const FEW_ARCHIVES_MAX: u64 = 20;
 /// The search of the newest messages stops after the batch in which it reaches this many matches.
 const NEWEST_MATCHES_MAX: usize = 1_000;
-/// With this owner, a read of the newest messages begins below the id in its start position.
+/// `newest_messages` starts at a pair of a message id and an owner number. With this number, it starts below the id.
 const NO_OWNER: i64 = 0;
 
-/// Whether a message's body or subject contains each of the folded `words`.
+/// Whether a message's body or subject contains each of `words`, which the caller has normalized with `fold`.
 fn has_words(message: &Message, words: &str) -> bool {
     let body = fold(&format!("{} {}", message.body, message.subject.as_deref().unwrap_or_default()));
     words.split_whitespace().all(|word| body.contains(word))
 }
 
-/// Passes each match to `found`, which may return an id below which it needs no more.
+/// One search. It passes each matching message to the callback `found`. Once the callback has enough matches, it
+/// returns the id of the oldest one that it keeps, and the scan may stop below that id.
 pub(super) struct Scan<'a, F> {
     call: &'a Call,
     query: StoredQuery,
@@ -44,7 +55,7 @@ pub(super) struct Scan<'a, F> {
     needed_from: Option<StoredId>,
     /// The account ids of the selected sender. `None` if the search is for all senders.
     sender_ids: Option<Vec<AccountId>>,
-    /// The sender's ids by room and occupant id.
+    /// The sender's account ids, by room and then by occupant id (XEP-0421).
     occupants: BTreeMap<String, BTreeMap<String, AccountId>>,
 }
 
@@ -53,8 +64,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Self { call, query, text: text.trim(), found, needed_from: None, sender_ids: None, occupants: BTreeMap::new() }
     }
 
-    /// Searches one archive or a whole domain. If it stops early, it returns an id from which on all messages were
-    /// searched.
+    /// Searches the archive of `owner`, or else the whole domain. If the scan stops early, it returns an id: all
+    /// messages with that id or a higher one were searched.
     pub(super) async fn run(mut self, selection: &Selection, owner: Option<BareJid>) -> Result<Option<StoredId>> {
         let mut domains = rooms::services(&self.call.to_module_call(), selection.domain.as_str())?;
         // A search by sender covers only the room services. Any other search also covers the domain's accounts.
@@ -79,7 +90,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     }
 
     /// The rooms in which the selected sender has written, for [`Scan::merge`]. `None` without a sender, or while the
-    /// index is incomplete.
+    /// index from authors to rooms is incomplete.
     async fn rooms_of_sender(
         &mut self,
         selection: &Selection,
@@ -89,10 +100,10 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         let store = &*self.call.store;
         let (_, before) = self.bounds();
         let Some(authors) = indexed_authors(store, ids).await? else { return Ok(None) };
-        let holders = vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?;
-        let Some(holders) = holders else { return Ok(None) };
+        let archives = vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?;
+        let Some(archives) = archives else { return Ok(None) };
         let mut unread = BinaryHeap::new();
-        for (room, message_ids) in holders {
+        for (room, message_ids) in archives {
             if domains.contains(&room.domain()) {
                 let above_newest = StoredId(message_ids.end().0.saturating_add(1));
                 unread.push((before.min(above_newest), room.to_string()));
@@ -101,7 +112,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Ok(Some(unread))
     }
 
-    /// Reports a message, unless it is another sender's. Returns whether it did.
+    /// Passes a message to `found`, unless the search is for one sender and the message is another's. Returns whether
+    /// it passed the message.
     async fn report(&mut self, mut message: Message) -> Result<bool> {
         if let Some(ids) = &self.sender_ids {
             if !super::is_local_occupant(self.call.router.engine().routes(), &message.from) {
@@ -205,7 +217,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             let (after, before) = self.bounds();
             let (mut hits, next) =
                 self.call.store.newest_messages(domains, after, (before, NO_OWNER), INDEX_BATCH_SIZE).await?;
-            // Several archives can have the same id, so the next query reads all messages with that one.
+            // The batch may end among several messages that have the id of `next`. They are left to the next query,
+            // which reads all of them, so that none is reported twice.
             hits.retain(|hit| next.is_none_or(|(id, _)| hit.id > id));
             for hit in &hits {
                 let message = message_row(&hit.owner, hit.id, &hit.stanza);
@@ -215,6 +228,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             }
             let Some((id, _)) = next else { return Ok(true) };
             self.query.before = Some(StoredId(id.0 + 1));
+            // Few of the messages belong to these domains, so reading their archives separately is now cheaper.
             let is_sparse = hits.len() < BATCH_SIZE as usize;
             if is_sparse || self.has_enough_at(id) {
                 break;
@@ -272,6 +286,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             if is_last {
                 return Ok(None);
             }
+            // The index returns the newest matches first, so `found` needs none of the remaining ones.
             if self.needed_from.is_some() {
                 break;
             }

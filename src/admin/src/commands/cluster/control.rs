@@ -240,7 +240,8 @@ fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
     status.groups.iter().filter(|group| group.shard.is_some())
 }
 
-/// A group's leader, unless the group has lost its quorum. No election can then replace the last known leader.
+/// A Raft group's leader, or `None` if the group has lost its quorum. Without a quorum there is no election, so the
+/// status would still name the last known leader.
 pub(crate) fn working_leader(status: &ClusterStatus, group: &GroupStatus) -> Option<NodeId> {
     let lost = status.routers.iter().filter(|it| !it.reachable && group.voters.contains(&it.node)).count();
     let has_quorum = lost == 0 || 2 * lost < group.voters.len();

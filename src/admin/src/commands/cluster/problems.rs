@@ -187,7 +187,7 @@ async fn check_storage(call: &Call) -> Result<Vec<Problem>> {
     Ok(problems)
 }
 
-/// The first backup is a step of the checklist. Only later ones can be overdue.
+/// Reports an overdue backup. If there has never been a backup, the set-up checklist asks for one instead.
 async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
     let Some(deployment) = call.configuration.deployment(&call.config.default_domain) else { return Ok(Vec::new()) };
     let time = none_in_outage(checklist::last_backup(call, deployment.backup_record.as_deref()).await)?;
@@ -204,7 +204,9 @@ async fn check_secrets(call: &Call) -> Result<Vec<Problem>> {
     Ok(vec![Kind::SecretsLost.of(call.router.config.name.as_str(), problem)])
 }
 
+/// Reports the errors that the nodes have logged recently.
 async fn check_log(call: &Call) -> Result<Vec<Problem>> {
+    // `list_problems` keeps only the first problem per node, which should be the node's newest error.
     let newest_first = super::nodes::all_warnings(call).await?.into_iter().rev();
     let errors = newest_first.filter(|it| it.level == "error" && it.time.0 + RECENT_ERROR_MS > now());
     // `Kind::FileStore` reports this error for as long as it lasts.
@@ -252,6 +254,7 @@ fn check_domain(row: &Value) -> Option<Problem> {
         .then(|| Kind::CertificateInvalid.of(text_of(&row["name"]), NO_DETAIL))
 }
 
+/// Reports a failed ACME order, unless the name uses an uploaded certificate.
 fn check_acme(row: &Value) -> Option<Problem> {
     (row["acme"] == "failed" && row["source"] != "upload")
         .then(|| Kind::CertificateOrder.of(text_of(&row["name"]), notice_of(&row["acme_error"])))

@@ -90,7 +90,8 @@ struct ListSessions {
     ask_clients: bool,
 }
 
-/// Refuses a query that some routers would answer wrongly, because they ignore parts of it.
+/// Refuses a query that routers of an earlier release would answer wrongly, because they ignore the newer filters and
+/// the order.
 fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()> {
     if call.router.feature_level() >= levels::SESSION_QUERIES || (filter.is_basic() && order == SortOrder::default()) {
         return Ok(());
@@ -174,7 +175,8 @@ async fn find_session(call: &Call, session: &str) -> Result<Option<Row>> {
     Ok(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten().find(|row| row.session == session))
 }
 
-/// Asks the clients that have not been asked yet, and looks for their answers up to `polls` times, with growing pauses.
+/// Fills in the rows' `software`. It asks the clients for their name and version (XEP-0092). An answer is stored with
+/// its session, so this then reads the sessions again up to `polls` times, with growing pauses.
 async fn add_software(call: &Call, rows: &mut [Row], polls: u32) -> Result<()> {
     const FIRST_PAUSE: Duration = Duration::from_millis(80);
     let asked = ask_for_software(call, rows).await;

@@ -190,6 +190,7 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
         profiles::check_enabled(&call.to_module_call(), account.domain()).map_err(|error| error.at("name"))?;
     }
     let allowed = call.check_may_assign_name(&call.caller, &account).await;
+    // `at` names the input field that an error is about.
     allowed.map_err(|error| if error.kind == ErrorKind::Forbidden { error.at("account") } else { error })?;
     let created = call.run_account_action(&account, AccountAction::Create { password: password.0 }).await;
     created.map_err(attribute_to("account", "domain-"))?;
@@ -256,6 +257,7 @@ async fn update(
     UserUpdate { account, name, email, locked, password }: UserUpdate,
 ) -> Result<Saved<Details>> {
     let is_locked = require_account(&call, &account).await?.is_locked;
+    // `remove_lock` checks this too, but only after the password has been changed.
     if locked == Some(false) {
         call.check_may_unlock(&call.caller, &account).await?;
     }
@@ -426,6 +428,7 @@ async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
         return Err(invalid!("own-account-removal", "you cannot remove your own account; ask another administrator"));
     }
+    // A removal frees the name, so it would undo a higher role's lock.
     call.check_may_unlock(&call.caller, &account).await?;
     call.run_account_action(&account, AccountAction::Remove).await?;
     done!("account-removed", "Removed {account}.", account)

@@ -1,4 +1,8 @@
 //! Loads one page of a list, with the search, order and position that the query asks for.
+//!
+//! A list is loaded in one of two ways. If the command has paging, the console passes it the cursor from the page's
+//! URL. If the URL has only a page number, the console *seeks*: it reads from the start until it has that page's
+//! cursor. Otherwise the console reads the *whole* list, and searches, sorts and pages it itself.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -12,7 +16,8 @@ use crate::support::pages::url;
 const PAGE_LENGTH: usize = 50;
 /// The longest list that the console searches, sorts or exports itself.
 const WHOLE_LIST_ROWS_MAX: usize = 100_000;
-/// A cursor leads only forward, so the URL carries the cursors of the previous pages, up to this many bytes.
+/// A cursor leads only forward, so the URL carries the *trail*: the cursors of the previous pages, up to this many
+/// bytes.
 const TRAIL_BYTES_MAX: usize = 1_500;
 /// The pages that one read skips in search of a page whose cursor the URL lacks. Commands return at most 1,000 rows.
 const SEEK_PAGES: usize = 1_000 / PAGE_LENGTH;
@@ -61,7 +66,9 @@ struct Loaded {
 }
 
 impl<'a> List<'a> {
-    /// `input` has the command's input, the default `sort` and `descending`, and the options `_id` and `_whole`.
+    /// `input` comes from the template. It has the command's input, the default `sort` and `descending`, and two
+    /// options: `_id` becomes the `prefix`, and `_whole` makes the console read all rows even if the command has
+    /// paging.
     pub(super) fn new(request: &'a ConsoleRequest, command: &'static Command, mut input: Parameters) -> Self {
         let prefix = parameter_values(&input, "_id").first().map(|id| format!("{id}-")).unwrap_or_default();
         let is_whole = command.input("cursor").is_none() || parameter_value(&input, "_whole") == "true";
@@ -228,6 +235,7 @@ impl<'a> List<'a> {
     /// The number of rows in the list, if that number is known exactly. The page's rows must be loaded already.
     fn exact_total(&self, output: &Value, cursors: &[&str]) -> Option<u64> {
         let is_last_page = output["next"].is_null();
+        // A search's total above `EXACT_TOTAL_MAX` may be only an upper bound, except on the last page.
         let is_exact = |total: &u64| *total <= EXACT_TOTAL_MAX || self.search.is_empty() || is_last_page;
         if let Some(total) = output["total"].as_u64().filter(is_exact) {
             return Some(total);

@@ -1,5 +1,5 @@
-//! The affiliations of users and groups with a room. A request computes the new state first, and then applies the
-//! differences.
+//! The routes of Openfire's REST API for the affiliations of users and groups with a room. A request computes the new
+//! state first, and then applies the differences.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::error::{Result, none_if_not_found};
 
 const AFFILIATIONS: [&str; 4] = ["owner", "admin", "member", "outcast"];
 
-/// Whoever has an affiliation.
+/// A user, domain or group that holds an affiliation with a room.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Holder {
     /// A user, or a banned domain.
@@ -97,8 +97,8 @@ impl Affiliations {
         Ok(())
     }
 
-    /// Resolves a JID or a user name. A ban of a name like `spam.example` that no account has covers both the domain
-    /// and that user.
+    /// Resolves a JID or a user name to the addresses that should get `affiliation`. A name such as `spam.example` can
+    /// be a user name or a domain. If no account has that name, a ban covers both.
     async fn resolve_addresses(&self, call: &Call, name: &str, affiliation: &str) -> Result<Vec<Holder>> {
         let account = call.account_jid(name);
         let domain = BareJid::parse(name.trim()).ok().filter(|it| it.local().is_none()).map(|it| it.to_string());
@@ -138,7 +138,8 @@ impl Affiliations {
         // A group's name need not be a valid address, so this error counts only where the addresses are used.
         let addresses = self.resolve_addresses(call, &name, affiliation).await;
 
-        // A script may write back the list that it has read, whose entries must keep their meaning.
+        // A script may send back, in the request's body, the list that it has read. That list does not say which names
+        // are groups, so a name that is already listed keeps its meaning.
         let is_from_body = call.path("jid").is_empty();
         if is_from_body && !listed.is_empty() {
             let mut holders = if listed.contains(&Holder::Address(name)) { addresses? } else { Vec::new() };

@@ -1,4 +1,5 @@
-//! The routes for rooms, their occupants and their history.
+//! The routes of Openfire's REST API for rooms, their occupants and their history. Each route translates between a
+//! *room entity*, which is Openfire's JSON object for a room, and Vesta's `room.*` commands.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
@@ -58,13 +59,15 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     Ok(json!({ "chatRooms": Value::from_iter(rooms.into_iter().flatten()) }))
 }
 
-/// The room's row in `room.list`, whose pages start at their cursor.
+/// The room's row in `room.list`. A page starts at its cursor, so a page of one row at the room's address has that
+/// room, if it exists.
 async fn find(call: &Call, room: &str) -> Result<Option<Value>> {
     let page = call.run("room.list", json!({ "domain": call.domain, "cursor": room, "limit": 1 })).await?;
     Ok(items(&page["items"]).first().filter(|row| row["room"] == room).cloned())
 }
 
 async fn exists(call: &Call, room: &str) -> Result<bool> {
+    // A service that does not exist has no rooms. `create_room` then creates the service too.
     if services::requested(call).is_err() {
         return Ok(false);
     }

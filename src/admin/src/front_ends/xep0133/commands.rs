@@ -1,4 +1,5 @@
-//! The use cases of XEP-0133 §4, as calls of the registry's commands.
+//! Implements the ad-hoc commands of XEP-0133 §4 (Service Administration). Each one runs commands of Vesta's own
+//! registry, such as `user.add`, as the caller.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -148,6 +148,7 @@ impl FirstAdministrator {
     }
 
     async fn grant_role(&self, admin: &Arc<Admin>) -> Result<()> {
+        // An account in `administration.admins` has the role already, and `role.grant` would refuse it.
         if !admin.config.admins.contains(&self.account) {
             let input = json!({ "account": self.account.as_str(), "role": "administrator" });
             admin.call_with_json(&caller(), "role.grant", input).await?;

@@ -16,7 +16,8 @@ use crate::services::audit;
 use crate::state::Admin;
 use crate::types::{Time, now};
 
-/// The key of the role's name in the account's data. The account's leader neither reads nor caches it.
+/// The key in the account's data under which a lock records the role that set it. The account's shard leader neither
+/// reads nor caches this value, so it can be written directly, with `put_value_unfenced`.
 const LOCK_ROLE_KEY: &str = "lock-role";
 
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -29,6 +30,7 @@ pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
         schedule.wait(EXPIRY_INTERVAL).await;
         // One router does this for the cluster: the leader of the default domain's shard.
         let is_responsible = host.as_ref().is_ok_and(|host| admin.router.leads_shard_of(host));
+        // `is_away` means that the database did not answer its last request.
         if !is_responsible || admin.store.is_away() {
             continue;
         }

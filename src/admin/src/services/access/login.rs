@@ -1,4 +1,7 @@
-//! Checks administrators' passwords.
+//! Checks the passwords of web logins: those of administrators, and those of users on the account pages.
+//!
+//! A successful check yields the account's *credential generation*, a counter that rises whenever the account's logins
+//! are revoked. A session or token records it, and ends when it rises.
 
 use std::net::IpAddr;
 
@@ -33,8 +36,8 @@ struct FoundVerifier {
 }
 
 impl Admin {
-    /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a
-    /// role.
+    /// Logs an administrator in. `code` is the second factor, and `via` names the front end. The error is the same for
+    /// a missing account, a wrong password and an account without a role.
     pub(crate) async fn log_in(
         &self,
         name: &str,
@@ -139,7 +142,8 @@ impl Admin {
     }
 
     /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential
-    /// generation.
+    /// generation. `lookup` is the LDAP directory's answer about a user whom another provider has authenticated. If the
+    /// directory lists the user, its entry is applied first.
     pub(crate) async fn provision_account(
         &self,
         identity: &Identity,

@@ -30,8 +30,9 @@ impl Admin {
         Some(host).filter(|host| *host != self.config.default_domain)
     }
 
-    /// Returns the account's current credential generation (a counter that rises when its logins are revoked), or
-    /// `None` if a credential from generation `issued` is not valid now.
+    /// Returns the account's current credential generation (a counter that rises when its logins are revoked). Returns
+    /// `None` if the account is missing, locked or disabled, or if a credential from generation `issued` has been
+    /// revoked. For a new login, `issued` is `None`.
     pub(crate) async fn validate_credential_generation(
         &self,
         account: &BareJid,
@@ -41,8 +42,8 @@ impl Admin {
         Ok(access.filter(|access| access.check_credential(issued).is_ok()).map(|access| access.generation))
     }
 
-    /// The sender of a stanza as a caller, if it has a role and no second factor. `administration.admins` may name
-    /// users of other servers.
+    /// The sender of a stanza as a caller, if it has a role. An account with a second factor is refused, because an
+    /// XMPP login does not check that factor. `administration.admins` may name users of other servers.
     pub(crate) async fn caller_for_account(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
         if self.second_factor(account).await?.is_some() {

@@ -88,7 +88,8 @@ impl Admin {
         if is_administrator {
             return Ok(true);
         }
-        // The list cannot be split, because a group's name may contain the separator.
+        // `creators` lists the groups whose members may create rooms, which only an administrator may change. It is
+        // searched as text, because a group's name may contain the separator.
         let creators = self.applied_value(host, "modules.muc.creator_groups")?;
         let is_creator_group = !group.is_empty() && format!(", {creators}, ").contains(&format!(", {group}, "));
         Ok(!is_creator_group)
@@ -107,6 +108,7 @@ impl Admin {
             self.revoke_logins(account, RevocationCause::Role).await?;
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);
         }
+        // A role is taken away in the opposite order, so that it is gone even if the logins cannot be revoked.
         self.store.set_role(account, None, source).await?;
         self.revoke_logins(account, RevocationCause::Role).await
     }

@@ -47,7 +47,7 @@ fn normalize(code: &str) -> String {
     String::from_iter(code.matches(char::is_alphanumeric)).to_lowercase()
 }
 
-/// Codes of 80 bits, in groups of five digits.
+/// New recovery codes. Each has 80 random bits, written as four groups of five hex digits.
 pub(crate) fn new_recovery_codes() -> Result<Vec<String>> {
     let grouped = |digits: String| [0, 5, 10, 15].map(|at| &digits[at..at + 5]).join("-");
     (0..RECOVERY_CODE_COUNT).map(|_| Ok(grouped(hex::encode(random_bytes()?)))).collect()

@@ -201,6 +201,8 @@ impl Admin {
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 
+    /// Fails unless the set-up link is valid. A link only creates the first administrator, so it expires once there is
+    /// one.
     pub(crate) async fn check_setup_token(&self, secret: &str) -> Result<()> {
         self.find_valid_token("setup", secret).await?;
         if self.has_administrator().await? { Err(expired_error()) } else { Ok(()) }

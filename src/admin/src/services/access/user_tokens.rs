@@ -1,5 +1,8 @@
 //! The bearer secrets of the account pages: users' sessions, reset links and confirmation links. Their kinds differ
 //! from those of the console and the API, so they open neither.
+//!
+//! These tokens are rows of the same table as API tokens. Each kind uses the row's `name` for the data that it must
+//! check later, such as an email address or the *fingerprint* of the password, which changes with the password.
 
 use vesta_engine::login::CredentialGeneration;
 use vesta_identity::oidc;
@@ -89,6 +92,7 @@ impl Admin {
         } else {
             token.name == self.password_fingerprint(&account).await?
         };
+        // `last_used_at` is 0 until the first use.
         let last_active_at = token.last_used_at.max(began_at);
         let has_timed_out = last_active_at + SESSION_IDLE_TIMEOUT_MS < now();
         if !is_current || has_timed_out {

@@ -1,5 +1,5 @@
-//! What an audit entry stores beside its texts: the accounts that it names, and the notice of a failure, which the
-//! console translates.
+//! The annotations of an audit entry: its *subjects*, which are the places where it names an account, and the notice of
+//! a failure. A notice has a code and arguments, from which the console translates the failure.
 //!
 //! The stored form is a JSON array in the column `subjects`. The failure shares that column so that an erasure by an
 //! earlier release removes it too: such a release rewrites the array without the fields that it does not know.
@@ -72,7 +72,8 @@ impl Annotations {
     }
 }
 
-/// Drops the English of coded notices. The entry has that text already, and it may give a URL as an example.
+/// Drops the English text of a notice, and of a coded notice nested in its argument `rest`. The entry has that text
+/// already. The text may also give a URL as an example, for which `with_failure` would discard the notice.
 fn without_english(notice: &Notice) -> Notice {
     let bare = notice.clone().reworded(|_| String::new());
     match notice.arguments().get("rest").filter(|rest| rest.code().is_some()) {

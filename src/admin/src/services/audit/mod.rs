@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `subjects` | which accounts an entry names, and where |
 //! | `pseudonyms` | replaces an erased account in those places |
-//! | `annotations` | stores those, and a failure's notice for the console |
+//! | `annotations` | stores those places, and a failure's notice for the console |
 //! | `repeats` | omits a back end's repeated calls for one conversation |
 //! | `retention` | deletes old entries |
 
@@ -97,7 +97,8 @@ fn failure_of<T>(outcome: &Result<T>) -> Option<Notice> {
     outcome.as_ref().err().map(|error| error.notice.clone())
 }
 
-/// Runs a command if its audit entry can be written. A back end's repeated call needs no entry (see `repeats`).
+/// Runs a command if its audit entry can be written. An app's back end runs some commands as often as its users chat,
+/// so a call that repeats an audited one within the same hour needs no entry (see `repeats`).
 pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
         let admin = call.admin.clone();

@@ -3,6 +3,9 @@
 //!
 //! A pseudonym is random. If it were derived from the account's name, even with a secret key, someone could find the
 //! name by erasing guessed names and comparing their pseudonyms.
+//!
+//! An entry's *subjects* are the places where it names an account: its actor, who ran the command, or an address in an
+//! input field. Each subject records the byte range of that address.
 
 use serde_json::Value;
 use vesta_storage::audit::Entry;
@@ -62,6 +65,7 @@ impl<'a> ErasureScope<'a> {
 pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
     subjects::record_missing(admin).await?;
     let new_pseudonym = format!("{PSEUDONYM_PREFIX}{}@{}", &digest(random_secret()?)[..16], account.domain());
+    // If an earlier erasure of this account is incomplete, the store returns its pseudonym instead of the new one.
     let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
     let mut next = Some(0);
@@ -71,13 +75,15 @@ pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope
         remaining += skipped;
         next = next_batch;
     }
+    // Finishing deletes the record of the account's pseudonym. While entries remain, a later erasure needs it.
     if remaining == 0 {
         admin.store.finish_erasure(account).await?;
     }
     Ok(remaining)
 }
 
-/// Pseudonymizes one batch of entries. Returns how many were out of scope, and the cursor of the next batch.
+/// Pseudonymizes one batch of the entries that follow the entry id `after`. Returns how many were out of scope, and the
+/// `after` of the next batch, if there is one.
 async fn pseudonymize_batch(
     admin: &Admin,
     erasure: &Erasure<'_>,
@@ -219,6 +225,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
         let Some(value) = input.get_mut(*field) else { continue };
         for text in strings_without_subjects(field, value, subjects) {
             replace_quoted(&mut entry.outcome, text, ERASED_PLACEHOLDER);
+            // A property is `KEY=VALUE`.
             let kept_length = if *field == "properties" { text.find('=').map_or(0, |index| index + 1) } else { 0 };
             text.replace_range(kept_length.., ERASED_PLACEHOLDER);
         }

@@ -1,5 +1,8 @@
 //! Finds the subjects of an audit entry: the actor's account, and the accounts in address-valued input fields. Free
 //! text, such as a reason, is not searched.
+//!
+//! The subjects are stored with the entry, so that the erasure of an account can find its address and replace it with a
+//! pseudonym.
 
 use std::ops::Range;
 

@@ -17,7 +17,8 @@ use crate::state::Admin;
 const PAGE_SIZE: u32 = 2_000;
 const CONCURRENT_UPDATES: usize = 64;
 
-/// A host's accounts. If the directory owns an account, the value is its stored identity record.
+/// A host's accounts. The directory *owns* an account if its password is the one that opens the account. The value is
+/// then the user's identity as it was last stored, and otherwise `None`.
 pub(super) type IdentityRecordsByAccount = BTreeMap<BareJid, Option<Bytes>>;
 
 pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityRecordsByAccount> {

@@ -1,4 +1,9 @@
-//! Creates the directory's groups and sets their members. Labels, sharing and references belong to the administrators.
+//! Creates a Vesta group for each LDAP group in the plan, and sets its members.
+//!
+//! A synchronization calls `claim`, `update` and `remove_unplanned`, in this order. To *claim* a group is to record
+//! that the directory decides its members. A *shared* group appears in its members' rosters, and a *hidden* one does
+//! not. A *reference* gives a group's members an affiliation with a room. A synchronization keeps the labels, audiences
+//! and references that administrators have set.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +21,8 @@ pub(super) struct GroupWriter<'a> {
     pub(super) call: &'a CommandContext,
     pub(super) domain: Domain,
     pub(super) plan: &'a Plan<'a>,
-    /// Whether all routers are upgraded and the module is enabled. Otherwise only `shared_groups` become groups.
+    /// Whether rooms can refer to groups, which needs the groups module and all routers upgraded. Otherwise only
+    /// `shared_groups` become groups.
     pub(super) supports_references: bool,
 }
 
@@ -55,7 +61,7 @@ impl GroupWriter<'_> {
     /// Records in `state` that the directory owns the group. Fails if a local group of that name must be left alone.
     async fn claim_group(&self, name: &str, planned: &PlannedGroup<'_>, state: &mut SyncState) -> Result<()> {
         let group = self.group(name);
-        // `None` means that the directory has not applied any sharing to this group yet.
+        // `was_shared` is `None` if no synchronization has set this group's sharing yet.
         let was_shared = match none_if_not_found(group.sharing(self.call).await)? {
             None => None,
             // A group without a recorded source comes from an earlier release, which synchronized only shared groups.
@@ -122,6 +128,7 @@ impl GroupWriter<'_> {
         let wanted = if is_shared { Sharing::Members } else { Sharing::Nobody };
         if source.was_shared.is_none() {
             match group.create(self.call, None, wanted.clone()).await {
+                // The group exists already, as when the directory has taken over a local one.
                 Err(error) if error.kind == ErrorKind::Conflict => {}
                 outcome => outcome?,
             }
@@ -192,7 +199,9 @@ impl GroupWriter<'_> {
 fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: &Sharing) -> Result<()> {
     let wanted = addresses(planned);
     let is_harmless = match planned.selection {
+        // The configuration names the group explicitly, so it may gain members.
         Selection::Shared | Selection::Unshared => members.is_subset(&wanted),
+        // Only `*` selects the group, so a takeover must not change its members.
         Selection::Wildcard => !members.is_empty() && *members == wanted,
         Selection::Room => *sharing == Sharing::Nobody && (members.is_empty() || *members == wanted),
     };

@@ -8,6 +8,10 @@
 //! | `preview`, `removal` | what the plan would remove, and whether that waits for confirmation |
 //! | `accounts` | creates, updates and disables accounts |
 //! | `roles`, `groups`, `rooms` | apply the plan |
+//!
+//! A synchronization reads a *listing* of the directory's users and groups, derives a *plan* from it, and applies the
+//! plan. A faulty directory can look as if many users or groups were gone. Such a *mass removal* therefore waits until
+//! an administrator confirms its id.
 
 mod accounts;
 mod groups;
@@ -72,7 +76,8 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     }
 }
 
-/// Reads the pending removals from the database, because another router may have synchronized.
+/// Updates the metric of the removals that wait for confirmation. They are read from the database, because another
+/// router may have synchronized.
 async fn update_metric(admin: &Admin) {
     let mut count = 0;
     for host in admin.hosts_with_provider(ldap::PROVIDER_NAME) {
@@ -167,6 +172,8 @@ impl Synchronization<'_> {
         for problem in &listing.problems {
             report.record_problem(problem.clone());
         }
+        // No membership may be derived from an incomplete list of groups. `assess` then reports the groups as unknown,
+        // so the empty plan removes nothing.
         let mut plan =
             if listing.has_partial_groups { Plan::default() } else { Plan::new(config, listing, state, report) };
         let Assessment { pending, are_groups_known, allows_role_changes } =

@@ -9,7 +9,8 @@ use super::state::{Report, SyncState};
 
 pub(super) type Members<'a> = BTreeSet<&'a BareJid>;
 
-/// The setting that selects a group. If several do, the greatest counts.
+/// The setting that selects a group: `room_members`, `*` in `shared_groups`, a name in `shared_groups`, or
+/// `unshared_groups`. If several do, the last of these variants counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Selection {
     Room,
@@ -25,6 +26,7 @@ impl Selection {
 }
 
 pub(super) struct PlannedGroup<'a> {
+    /// The group's distinguished name (DN) in the directory.
     pub(super) dn: &'a str,
     pub(super) selection: Selection,
     pub(super) members: Members<'a>,
@@ -34,6 +36,7 @@ pub(super) struct PlannedGroup<'a> {
 pub(super) struct PlannedRoom {
     /// Keys of [`Plan::groups`].
     pub(super) groups: BTreeSet<String>,
+    /// Whether `room_members` names a group for this room that the directory lacks or has twice.
     pub(super) has_missing_group: bool,
 }
 
@@ -58,6 +61,7 @@ impl<'a> Plan<'a> {
             planner.add_group(entry, Selection::Unshared);
         }
         if config.shared_groups.iter().any(|entry| entry == "*") {
+            // `*` selects whatever the directory lists, so any group that is absent now may be a selected one.
             planner.plan.may_miss_groups = true;
             for name in listing.group_names() {
                 planner.add_group(name, Selection::Wildcard);
@@ -104,8 +108,11 @@ struct Planner<'a, 'b> {
     listing: &'a DirectoryListing,
     state: &'b SyncState,
     report: &'b mut Report,
+    /// The groups that the configuration names, normalized like DNs.
     configured_dns: HashSet<String>,
+    /// The name in Vesta of each directory group, starting with those of the last synchronization.
     names_by_dn: HashMap<String, String>,
+    /// The names of the last synchronization, so that a group keeps its name if only the case changes.
     known_names_by_lowercase: HashMap<String, &'b str>,
     plan: Plan<'a>,
 }

@@ -1,4 +1,5 @@
-//! Finds out what a plan would remove, without changing anything.
+//! Counts the users, groups, memberships and roles that a directory synchronization would remove, without changing
+//! anything. The counts go into a `Removal`, which decides whether an administrator must confirm them first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +60,8 @@ impl Preview<'_> {
         self.listing.disabled_accounts.contains(account)
     }
 
-    /// Counts one membership of the group or room `place`. That of a user whom the directory has disabled is no loss.
+    /// Counts one membership of the group or room `place`. It counts as lost if it ends, unless the directory marks the
+    /// user as disabled, which is a deliberate change.
     fn count_membership(&self, removal: &mut Removal, account: &BareJid, place: &str, stays: bool) {
         removal.memberships.count(format_args!("{account} ({place})"), !stays && !self.is_disabled(account));
         if !stays && self.listing.users.contains_key(account) {
@@ -92,7 +94,8 @@ impl Preview<'_> {
         Ok(())
     }
 
-    /// Counts the personal affiliations. The others follow their groups.
+    /// Counts the room affiliations that synchronization has given to single users. A member through a group is counted
+    /// by `count_groups`.
     fn count_rooms(&self, removal: &mut Removal) {
         for (room, planned) in &self.plan.rooms {
             let groups = Vec::from_iter(planned.groups.iter().filter_map(|name| self.plan.groups.get(name)));
@@ -111,6 +114,8 @@ impl Preview<'_> {
         removal.missing_role_groups =
             groups.iter().filter(|name| self.listing.group(name).is_err() && !is_counted(name)).count();
         let (groups_before, groups_now) = removal.directory_group_counts;
+        // If the directory has fewer groups than before, a group may have lost members only because a nested group is
+        // missing.
         let is_complete = |name: &str| {
             self.listing.group(name).is_ok()
                 && (groups_now >= groups_before || !self.listing.may_lack_nested_groups(name))

@@ -1,5 +1,8 @@
-//! Decides whether a synchronization removes so much that it must wait for confirmation. An unfilled replica, a wrong
-//! filter and a lost permission all look like a mass removal.
+//! Decides whether a directory synchronization removes so much that it must wait for an administrator's confirmation.
+//! An LDAP replica that is still being filled, a wrong filter and a lost permission all look like a mass removal.
+//!
+//! To *hold* a removal is to make it wait. `percent_max` is the setting `removal_percent_max`: the largest share of the
+//! items of one kind that may be removed without confirmation.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::support::crypto::digest;
 
-/// Below this number, a removal waits only if it takes most users or all roles.
+/// The number of lost items from which a removal can count as a mass removal. A smaller one waits only in special
+/// cases, such as the loss of most users or of all roles.
 const MASS_REMOVAL_MIN: usize = 5;
 const EXAMPLES_MAX: usize = 10;
 
@@ -57,7 +61,7 @@ pub(super) struct Removal {
     /// The number of users in the directory, at the last accepted listing and now. It includes users without an
     /// account.
     pub(super) directory_sizes: Option<(usize, usize)>,
-    /// The same for groups. It includes groups that the configuration does not name.
+    /// The number of groups in the directory, before and now. It includes groups that the configuration does not name.
     pub(super) directory_group_counts: (usize, usize),
 }
 
@@ -102,6 +106,7 @@ impl Removal {
     /// Returns the part that must wait, if any. A `previous` removal keeps waiting while it shrinks, because a replica
     /// fills gradually.
     pub(super) fn into_pending(mut self, percent_max: u8, previous: Option<&PendingRemoval>) -> Option<PendingRemoval> {
+        // A limit of 100% turns the check off.
         if percent_max >= 100 {
             return None;
         }
@@ -127,6 +132,8 @@ impl Removal {
     /// Whether the removal of the missing users must wait for confirmation.
     fn must_hold_users(&self, percent_max: u8, previous: Option<&PendingRemoval>) -> bool {
         let users = self.users.items.len();
+        // The directory's size also covers users without an account, so it can reveal a fault that affects few
+        // accounts.
         let has_shrunk = self.directory_sizes.is_some_and(|(before, now)| {
             let lost = before.saturating_sub(now).max(users);
             let has_lost_many = exceeds(lost, lost + now, percent_max) && (lost >= MASS_REMOVAL_MIN || lost > now);
@@ -141,6 +148,7 @@ impl Removal {
     fn must_hold_groups_and_roles(&self, percent_max: u8, previous: Option<&PendingRemoval>) -> bool {
         let groups = self.groups.items.len();
         let roles = self.roles.items.len();
+        // One user who leaves many groups is no mass removal, so several users must be affected.
         let loses_many_memberships =
             self.memberships.is_mass(percent_max) && self.leaving_members.len() >= MASS_REMOVAL_MIN;
         let loses_many = self.groups.is_mass(percent_max) || loses_many_memberships || self.roles.is_mass(percent_max);
@@ -151,6 +159,7 @@ impl Removal {
         let has_far_fewer_groups = exceeds(groups_before.saturating_sub(groups_now), groups_before, percent_max);
         let loses_roles_with_groups = roles > 0 && (lacks_several_groups || has_far_fewer_groups);
 
+        // A removal that already waits is released only when next to nothing is missing any more.
         let is_still_incomplete =
             groups > 0 || self.leaving_members.len() > 1 || (roles > 0 && self.missing_role_groups > 0);
         loses_many || loses_all_roles || loses_roles_with_groups || (previous.is_some() && is_still_incomplete)

@@ -1,4 +1,5 @@
-//! Makes rooms refer to the groups in `room_members`.
+//! Makes the members of LDAP groups members of rooms, as the setting `room_members` says. A room normally gets a
+//! *reference*: one affiliation for the whole group.
 //!
 //! Where that is impossible, the members get personal affiliations: during a rolling upgrade, in another host's room,
 //! and for a group that could not be written. The reference replaces them as soon as it can.
@@ -117,7 +118,7 @@ impl RoomWriter<'_> {
         Ok(())
     }
 
-    /// Removes the users who have an affiliation through a group, which a personal one would override.
+    /// Returns `users` without those who have an affiliation through a group, which a personal one would override.
     async fn without_group_members<'m>(
         &self,
         room: &BareJid,
@@ -125,6 +126,7 @@ impl RoomWriter<'_> {
         mut users: Members<'m>,
     ) -> Result<Members<'m>> {
         for GroupAffiliation { group: name, affiliation } in rooms::groups_of(self.call, room).await? {
+            // A group's ban applies even while the groups module is off. Its other affiliations do not.
             let is_in_effect = affiliation == Affiliation::Outcast || has_groups_module(self.call, host.as_str());
             if is_in_effect {
                 let group = Group { domain: Domain(host.clone()), name };
@@ -135,8 +137,9 @@ impl RoomWriter<'_> {
         Ok(users)
     }
 
-    /// Grants membership to those of `wanted` who have no affiliation, and revokes it from the others in `added`.
-    /// Owners, admins and bans stay. So does a reserved nickname, while its user is among the groups' `members`.
+    /// Grants membership to those of `wanted` who have no affiliation, and revokes it from the other accounts in
+    /// `added`, which lists the accounts that synchronization has made members. Owners, admins and bans stay. A member
+    /// with a reserved nickname also keeps the personal affiliation, while the user is among the groups' `members`.
     async fn update_personal_affiliations<'m>(
         &self,
         room: &BareJid,

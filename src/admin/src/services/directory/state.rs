@@ -1,4 +1,8 @@
-//! The report of a synchronization, and the state that the next one needs.
+//! The report of a host's synchronization with its LDAP directory, and the state that the next synchronization needs.
+//! Both are stored in the database as one JSON document per host.
+//!
+//! Synchronization gives a room its members either one by one, as *personal affiliations*, or as a *reference* to a
+//! whole group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

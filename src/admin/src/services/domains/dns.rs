@@ -15,13 +15,13 @@ use crate::state::deployment::{Deployment, Service, ascii_name, is_local};
 
 /// The time for all of a host's lookups.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// The part of that time that unanswered SRV lookups leave for the addresses.
+/// SRV lookups end this long before `CHECK_TIMEOUT`, so that time remains for the address lookups.
 const ADDRESS_LOOKUP_RESERVE: Duration = Duration::from_secs(1);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 const CONCURRENT_LOOKUPS_MAX: usize = 8;
 const TARGETS_MAX: usize = 16;
 
-/// Looks up records. Each check has a new one, so that no cache hides a correction.
+/// Looks up DNS records. Each check creates its own `Checker`, so that no cached answer hides a corrected record.
 pub struct Checker(Resolver);
 
 /// What DNS has for a service.
@@ -97,6 +97,7 @@ impl Checker {
 
     /// Whether the domain's address makes up for an absent SRV record.
     async fn has_fallback(&self, service: &Service, domain: &str) -> Result<bool, Notice> {
+        // Without an SRV record, peers try only the default port, and only with StartTLS (RFC 6120 §3.2.2).
         let role = match (service.name, service.port) {
             ("xmpp-client", 5222) => "client",
             ("xmpp-server", 5269) => "server",
@@ -162,7 +163,7 @@ pub(crate) struct Record {
     error: Option<Notice>,
 }
 
-/// Checks all records of a host. A local host has none.
+/// Checks all records of a host. A local name such as `localhost` needs none.
 pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Vec<Record>, String> {
     if is_local(host) {
         return Ok(Vec::new());

@@ -35,6 +35,7 @@ impl Admin {
 
     /// Returns the last outcome. If that is old, a new check starts in the background.
     pub(crate) fn cached_dns_outcome(self: &Arc<Self>, host: &str, deployment: &Deployment) -> Outcome {
+        // A reserved name is checked only if the configuration names its own DNS servers.
         let is_reserved =
             deployment.dns_servers.is_empty() && RESERVED_TOP_LEVEL_DOMAINS.iter().any(|it| host.ends_with(it));
         let mut cache = self.dns_cache.0.lock();

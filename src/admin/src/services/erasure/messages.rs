@@ -1,4 +1,8 @@
 //! Deletes an erased account's messages from other accounts' archives and offline messages.
+//!
+//! The store has an index of *holders*: for an address or an author, the accounts and rooms whose stored messages may
+//! name it. The erasure reads only those holders. Afterwards it deletes the account's rows of the index, which are
+//! personal data too.
 
 use std::collections::BTreeSet;
 
@@ -15,11 +19,13 @@ use crate::error::Result;
 use crate::state::Admin;
 use crate::support::mentions;
 
-/// Marks the account's rows in the index of message holders, before any module reads its messages.
+/// Marks the account's rows in the index of holders, before any module reads its messages. `erase` later deletes only
+/// the marked rows that no new message has needed since.
 pub(super) async fn mark_holders(admin: &Admin, account: &BareJid) -> Result<MarkedHolders> {
     let only_being_erased = true;
     let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     let authors = indexed_authors(&*admin.store, &ids).await?;
+    // While the index is incomplete, the account's occupant ids are unknown, so only its account ids are marked.
     let authors = authors.unwrap_or_else(|| ids.iter().map(|it| it.as_str().to_owned()).collect());
     Ok(admin.store.mark_mentions(account, &authors).await?)
 }
@@ -52,6 +58,7 @@ pub(super) async fn erase(
             };
             let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()) else { continue };
             if involves_account(admin, call, &stanza, &from, account).await? {
+                // A room occupant's private message also has an entry in the owner's inbox (XEP-0430).
                 if from.is_full() {
                     erasure.record(&owner, forget_conversation(call, &owner, from).await)?;
                 }

@@ -54,9 +54,12 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     for module in &modules {
         module.prepare_erasure(&call, &mut erasure).await?;
     }
+    // A name can have had several owners, each with its own account id. The later steps erase only the data of the ids
+    // that are marked here.
     admin.store.mark_ids_for_erasure(account).await?;
     let account_existed = remove_account(admin, account, &mut erasure).await?;
     let roster_entry_count = rosters::erase(admin, account).await?;
+    // The index of the archives that hold the account's messages must be marked before the modules read them.
     let marked = if options.keep_conversations { None } else { Some(messages::mark_holders(admin, account).await?) };
     for module in &modules {
         module.erase(&call, &mut erasure).await?;

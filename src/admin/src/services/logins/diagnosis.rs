@@ -25,6 +25,7 @@ pub(crate) struct Evidence<'a> {
     pub(crate) history: Option<&'a [Login]>,
     /// The newest entry whose address is banned.
     pub(crate) banned: Option<&'a Login>,
+    /// The current time, in milliseconds since 1970.
     pub(crate) now: u64,
 }
 
@@ -135,6 +136,7 @@ impl Evidence<'_> {
                 findings.push(Finding::new(severity, cause, login));
             }
         };
+        // An obstacle is a state of the account that refuses every login, such as a lock.
         for obstacle in obstacles(self.access, self.policy) {
             let blocked_login = history.first().filter(|it| it.result == obstacle);
             add(Severity::Blocking, Cause::of(obstacle, self.access), blocked_login);
@@ -156,6 +158,7 @@ impl Evidence<'_> {
                 }
             }
         }
+        // The findings above were added in the order of their severity.
         let worst = findings.first().map(|it| it.severity);
         if let Some(summary) = self.summary(worst) {
             findings.push(summary);
@@ -174,6 +177,7 @@ impl Evidence<'_> {
         } else if worst.is_some() {
             return None;
         } else if last.is_some() {
+            // The last attempt failed, but its cause no longer applies.
             Cause::ChangedSince
         } else if self.history.is_some() {
             Cause::NoAttempt

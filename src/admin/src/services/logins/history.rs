@@ -170,6 +170,7 @@ pub(crate) async fn delete_expired_periodically(admin: Arc<Admin>) {
 
 async fn delete_expired(admin: &Admin) -> Result<(), StoreError> {
     let start = retention_start(admin);
+    // Each call deletes one batch, and returns whether it found any rows.
     while admin.store.delete_logins_before(start).await? {
         tokio::time::sleep(EXPIRY_PAUSE).await;
     }

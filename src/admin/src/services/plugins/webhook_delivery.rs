@@ -1,4 +1,5 @@
-//! Delivers the events in a webhook's queue. Any router may deliver any row, after claiming it.
+//! Delivers the events in a webhook's queue, which is a table in the database. Any router may deliver any event. It
+//! first *claims* the event, which keeps the other routers away until the claim expires.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -137,6 +138,7 @@ impl QueueReader {
         if free == 0 {
             return Ok(());
         }
+        // The claim outlasts the request, so that the outcome is recorded before another router repeats the event.
         let lease_until = now() + 2 * REQUEST_TIMEOUT.as_millis() as u64;
         for claimed in self.admin.store.claim_deliveries(&self.name, now(), lease_until, free).await? {
             self.requests.spawn(attempt(self.admin.clone(), self.receiver.clone(), claimed));
@@ -158,6 +160,7 @@ async fn attempt(
         (Err(error), _) => Err(error.to_string()),
         (_, Err(error)) => Err(error.to_string()),
     };
+    // `attempts` includes this attempt.
     let retry_delay = RETRY_DELAYS_SECONDS.get(attempts.saturating_sub(1) as usize).copied();
     let (status, response) = match sent {
         Ok(response) => ("delivered", response),

@@ -96,7 +96,7 @@ pub(super) async fn enqueue_messages(admin: Arc<Admin>, wakers: Wakers) {
     let mut writer = QueueWriter { admin: &admin, queue: Queue::Messages, wakers, levels: HashMap::new() };
     loop {
         let mut batch = admin.plugin_hub.take_messages().await;
-        // Webhooks get no messages of probe sessions.
+        // Webhooks get no messages of the probe, the account with which the server monitors itself.
         let is_probe =
             |session: &str| vesta_xmpp::FullJid::parse(session).is_ok_and(|it| admin.router.inspection.is_probe(&it));
         batch.retain(|event| !event.data.iter().any(|(name, value)| *name == "session" && is_probe(value)));
@@ -105,6 +105,7 @@ pub(super) async fn enqueue_messages(admin: Arc<Admin>, wakers: Wakers) {
             for event in batch.iter().filter(|it| webhook.subscribes_to_messages(it.kind)) {
                 let created_at = event.time.0;
                 let body = webhook::message_request_body(&webhook, event);
+                // A new shard leader repeats an event with the same time and key, so the repetition gets the same id.
                 let id = format!("msg_{created_at:013}_{:016x}", event.key as u64);
                 wanted.push((event.party.as_str(), NewDelivery { id, event: event.kind.name(), body, created_at }));
             }
@@ -131,7 +132,8 @@ struct QueueLevel {
 }
 
 impl QueueLevel {
-    /// Counts one more event, unless the queue is full or the party has used up its share. Returns whether it did.
+    /// Counts one more event, unless the queue is full or `party`, the account that has caused the event, has used up
+    /// its share of the queue. Returns whether the event is admitted.
     fn try_add(&mut self, party: &str, queue: Queue) -> bool {
         let capacity = queue.capacity();
         let is_admitted = self.length < capacity && self.fair_share.admits_party(party, self.length, capacity);

@@ -1,4 +1,5 @@
-//! One router's part of the list of servers, of a stanza trace and of a broadcast.
+//! This router's answers to three requests that go to all routers: the status of other servers and components, an
+//! account's traced stanzas, and a broadcast.
 
 use std::collections::BTreeMap;
 

@@ -76,10 +76,11 @@ pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize)
 /// This router's first online accounts of a domain in JID order, from `from` inclusive.
 pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str, limit: Option<usize>) -> Batch {
     let limit = limit.unwrap_or(usize::MAX).min(BATCH_ACCOUNTS_MAX);
-    // One more than the limit, to begin the next batch. Within a domain, sessions sort like their accounts.
+    // The set keeps the lowest `limit + 1` accounts; the extra one becomes `next`. Within a domain, sessions sort like
+    // their accounts.
     let mut accounts = BTreeSet::<String>::new();
     let descending = false;
-    // The closure returns whether to go on.
+    // Sessions come in one sorted run per shard. The closure returns whether to continue the current run.
     admin.router.visit_sessions_from(Some(domain), from, descending, |view| {
         let account = view.session.jid.bare_str();
         if account >= from {

@@ -91,7 +91,8 @@ impl Admin {
                 json!(online_users::local_batch(self, &domain, &from, limit))
             }
             Request::EraseQueued { account, keep_conversations } => {
-                // The answer has the same form as the next one: the shards, and an empty list of rooms.
+                // The caller reads this answer like that to `RoomsWithUnarchivedMessages`: the shards that this router
+                // has covered, and a list of rooms, which is empty here.
                 json!([super::queues::erase_locally(self, &account, keep_conversations).await?, []])
             }
             Request::RoomsWithUnarchivedMessages(account) => {

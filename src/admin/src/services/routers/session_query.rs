@@ -45,7 +45,7 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    /// Whether routers before protocol 7 apply all of this filter.
+    /// Whether the filter has only conditions that routers before protocol version 7 know. They ignore the others.
     pub(crate) fn is_basic(&self) -> bool {
         matches!(self, Self { presence: None, transport: None, security: None, client: None, manager: None, .. })
             && self.search_anywhere().is_none()
@@ -98,8 +98,8 @@ impl Filter {
             || matches(search, &client_name(session))
     }
 
-    /// Visits at least the matches from the cursor `from` on. `visit` returns whether it needs sessions that are later
-    /// in `order`.
+    /// Calls `visit` for the matching sessions from the cursor `from` on, and possibly for earlier ones. `visit`
+    /// returns whether it needs sessions that are later in `order`.
     ///
     /// Slow conditions and orders run on copies, so that they hold neither a shard's lock nor the thread for long.
     async fn for_each_match(
@@ -233,7 +233,7 @@ impl SortOrder {
             SortField::Manager => view.manager.into(),
             SortField::Since => format!("{:016x}", session.bound_at.0),
         };
-        // Input is trimmed, so a cursor must not begin with a space.
+        // The value may be empty, and command input is trimmed. The `_` keeps the cursor from beginning with a space.
         Some(format!("_{value} {}", session.jid))
     }
 }

@@ -1,4 +1,4 @@
-//! Describes one session.
+//! Builds the row that describes one session in the output of `session.list` and `session.show`.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -116,8 +116,9 @@ impl Row {
 const IP_ADDRESS_INDEX: usize = 4;
 const TRANSPORT_INDEX: usize = 5;
 
-/// One of the space-separated fields of the session's login slot. The address and the transport follow the four fields
-/// of [`SessionLogin`]. A connection manager of an earlier release sends neither.
+/// One field of the session's login slot, a space-separated text in which the connection manager describes the login.
+/// The address and the transport follow the four fields of [`SessionLogin`]. A connection manager of an earlier release
+/// sends neither.
 fn login_field(session: &Session, index: usize) -> Option<&str> {
     let fields = std::str::from_utf8(session.slots.get(vesta_engine::Slot::LOGIN)?).ok()?;
     fields.split(' ').nth(index)
@@ -140,6 +141,7 @@ pub(crate) fn security(session: &Session) -> Option<Security> {
     if !SessionLogin::from_session(session).tls.is_empty() {
         return Some(Security::Tls);
     }
+    // Vesta has done no TLS itself. On any transport but plain TCP, HTTPS or a proxy may have.
     transport(session).map(|it| if it == Transport::Tcp { Security::Plaintext } else { Security::External })
 }
 

@@ -23,7 +23,8 @@ use crate::types::{Time, now};
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// A connection manager's status report expires after this time.
 const REPORT_LIFETIME_MS: u64 = 7_000;
-/// How long, and how many, connection managers are remembered after they stopped reporting without a drain.
+/// A connection manager is *lost* if it stops reporting without a drain. These limit how long, and how many, are
+/// remembered.
 const LOST_LIFETIME_MS: u64 = 600_000;
 const LOST_MANAGERS_MAX: usize = 100;
 
@@ -208,6 +209,7 @@ impl Nodes {
         let mut state = self.0.lock();
         let now = now();
         let order = state.reports.get(manager).and_then(|previous| previous.pending_order);
+        // The manager gets the order only in this answer, so its report cannot show the drain yet.
         let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
         state.reports.insert(manager.to_owned(), ReceivedReport { received_at: now, report, pending_order: None });
         state.acme_errors_by_manager.insert(manager.to_owned(), acme_errors);
