@@ -213,10 +213,12 @@ impl Irc {
         loop {
             net::send(&mut *connection, &mut output).await?;
             input.buffer.reserve(READ_BYTES);
-            // An event is read before the next line is sent, so that its message can join the open batch.
+            // The outbox confirms messages in batches, with one PING each. A waiting XMPP event is read before the next
+            // line is sent, so that its message can still join the current batch.
             let has_event = !events.is_empty() && self.relay.outbox.has_capacity();
             let is_logged_in = login.is_none();
             let can_send = is_logged_in && !has_event && self.relay.outbox.has_line();
+            // If the subtraction underflows, any time in the past will do, because the line may be sent at once.
             let next_send = flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact);
             tokio::select! {
                 read = connection.read_buf(&mut input.buffer) => {

@@ -1,4 +1,8 @@
 //! Relays messages and membership between IRC channels and XMPP rooms.
+//!
+//! A *link* pairs one channel with one room, and its id is its index in `channels`. Each message has an `Origin`, which
+//! says where to count it and whom to notify if it is dropped. An *incidental* message, such as a topic, does not show
+//! whether its link works.
 
 use vesta_common::text::{strip_invalid_xml_chars, truncated};
 use vesta_xmpp::{Element, MessageType, ns};
@@ -107,7 +111,8 @@ impl Relay {
         }
     }
 
-    /// Counts the messages that a PONG settles as delivered or dropped.
+    /// Handles a PONG. The outbox sends a numbered PING after each batch of messages, so the PONG shows that the server
+    /// has processed the batch. Its messages count as delivered, unless an error reply came first.
     fn on_pong(&mut self, xmpp: &XmppHandle, line: &Line) {
         // The batches' tokens begin at 1. The token of a keep-alive PING is not a number, and settles no batch.
         let token = line.last_parameter().parse().unwrap_or(0);

@@ -160,8 +160,8 @@ struct LinkedRoom {
     /// The ids from before its upgrades.
     earlier_ids: Vec<String>,
     is_encrypted: bool,
-    /// Whether the bridge's own user is in the room. Its other users make the homeserver deliver events even after a
-    /// kick.
+    /// Whether the bridge's own user is in the room. After that user is kicked, the homeserver still delivers the
+    /// room's events while the Matrix user of any XMPP occupant is in it.
     is_member: bool,
 }
 
@@ -171,7 +171,8 @@ struct LinkedRoom {
 struct State {
     /// The room that each link has joined last.
     links: HashMap<LinkId, LinkedRoom>,
-    /// The messages from other rooms, with their times of arrival.
+    /// The messages from Matrix rooms that no link has joined yet, with their times of arrival. They wait, because an
+    /// event can arrive before its link has learned the room's id.
     unassigned_events: VecDeque<(Instant, to_xmpp::Event)>,
     /// The Matrix users that have joined, by room id and user id.
     user_is_joined: BoundedMap<(String, String), bool>,
@@ -195,8 +196,9 @@ struct Service {
     api: Api,
     signing_key: hmac::Key,
     file_client: http::Client,
+    /// Each link's XMPP room, by `LinkId`.
     rooms: Vec<BareJid>,
-    /// Makes a link's worker check its Matrix room.
+    /// One signal per link, which makes the link's worker check its Matrix room.
     room_changes: Vec<Notify>,
     state: Mutex<State>,
 }

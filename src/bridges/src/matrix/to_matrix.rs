@@ -51,7 +51,8 @@ enum PostOutcome {
 }
 
 impl Service {
-    /// Sends a room message, and counts it unless the homeserver answers with an error.
+    /// Sends a room message to Matrix, and counts it as delivered or dropped in the bridge's status. After an error,
+    /// nothing is counted, because the caller may retry.
     pub(super) async fn relay_to_matrix(
         &self,
         xmpp: &XmppHandle,
@@ -94,6 +95,7 @@ impl Service {
         user: &str,
         post: &GroupchatMessage,
     ) -> Result<PostOutcome, ApiError> {
+        // Without a stanza id, two messages with the same text would get the same digest, so the id is random.
         let transaction = if post.stanza_id.is_empty() {
             crate::xmpp::new_id()
         } else {
@@ -195,6 +197,7 @@ impl Service {
             full_text.clone()
         };
         let mut content = RoomMessageEventContent::new(self.file_or_text(user, post, &text).await);
+        // An edit names the `id` that the sender chose, which is unique only for that sender.
         let sender_scoped_key = |id: &str| format!("{user} {id}");
         let replaced = post.replaced_id.as_ref().and_then(|id| {
             let state = self.state.lock();

@@ -67,11 +67,13 @@ impl Service {
         if is_relayed_already {
             return;
         }
-        // A notice must get no automatic reply, and a redacted event has no content.
+        // `wants_notice` says whether the bridge tells the sender if it drops the event. Matrix forbids automatic
+        // replies to an `m.notice`, and an event with empty content has been redacted.
         let is_relation = matches!(event.kind.as_str(), "m.reaction" | "m.room.redaction");
         let wants_notice = !is_relation
             && event.content["msgtype"] != "m.notice"
             && event.content.as_object().is_some_and(|it| !it.is_empty());
+        // A reaction or redaction is incidental: its outcome does not show whether the link works.
         let origin =
             Origin::remote(Some(link.link), wants_notice.then_some(event.sender.as_str())).incidental(is_relation);
         let sender = self.remote_user(link, &event.sender).await;

@@ -7,6 +7,9 @@
 //! - `subscriptions`, `leftovers`, `outbox`, `echoes`: the session: current and obsolete subscriptions, published
 //!   messages, and their echoes
 //! - `route`, `relay`: one route's conversions; the choice of routes
+//!
+//! A *route* is one configured pair of MQTT topics and an XMPP target. The code that all bridges share calls it a
+//! *link*.
 
 mod broker;
 mod echoes;
@@ -179,8 +182,8 @@ impl Protocol for Mqtt {
         let mut connection = self.endpoint.connect().await?;
         let mut session = Session::default();
         let Err(error) = self.run_connection(&mut *connection, xmpp, events, &mut session).await;
-        // A broker may refuse a packet by disconnecting. So unless the cause is known to be an outage, the error counts
-        // against the unanswered SUBSCRIBE or PUBLISH.
+        // A broker may refuse a packet by disconnecting. So unless the cause is known to be an outage, the error
+        // becomes a `suspicion` against the unanswered SUBSCRIBE or PUBLISH.
         let suspicion = (!session.is_outage).then_some(error.as_str());
         self.subscriptions.on_disconnect(&xmpp.status, &self.relay.routes, suspicion);
         self.outbox.on_disconnect(xmpp, suspicion);
@@ -226,6 +229,7 @@ impl Mqtt {
                     net::fail_on_eof(read)?;
                     last_contact = Instant::now();
                 }
+                // An XMPP action has finished, so an acknowledgement or a paused read may now proceed.
                 _ = finished.changed() => {}
                 Some(event) = events.recv(), if self.outbox.has_capacity() => self.relay.on_event(xmpp, &event, &mut self.outbox),
                 () = tokio::time::sleep_until(next_ping), if session.limits.is_some() => {
@@ -271,6 +275,7 @@ impl Mqtt {
         if self.subscriptions.is_settled() {
             xmpp.status.mark_connected();
             self.outbox.write(xmpp, self.version, limits, &mut session.output, |message| {
+                // MQTT 3.1.1 has no No Local option, so the broker sends the bridge's own messages back to it.
                 let expects_echo =
                     self.version == Version::V3 && routes.iter().any(|it| it.subscribes_to(&message.topic));
                 self.echoes.on_publish(message, expects_echo);

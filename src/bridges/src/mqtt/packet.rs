@@ -54,6 +54,7 @@ pub(super) struct Message {
 pub(super) enum Packet {
     Connected {
         limits: Limits,
+        /// Whether the broker has kept the bridge's earlier session.
         has_session: bool,
     },
     LoginRefused(Reason),
@@ -141,6 +142,8 @@ impl Version {
     }
 
     /// Encodes SUBSCRIBE. With MQTT 5 it sets No Local, so that the broker does not echo the bridge's own messages.
+    /// `is_acknowledged` selects QoS 1, and `id` is the subscription identifier. A renewal repeats a subscription that
+    /// the session already has, so it asks not to get the retained messages again.
     pub(super) fn encode_subscribe(
         self,
         filter: &Filter,
@@ -236,6 +239,7 @@ impl Version {
             (CONNACK, _) => parse_connack(body)?,
             (PUBLISH, _) => match self.parse_publish(header & 0xf, body) {
                 Ok(message) => Packet::Publish(message),
+                // A message with QoS 0 has no packet id.
                 Err(_) if header & QOS_BITS == 0 => Packet::Unreadable(None),
                 Err(_) => {
                     // The packet id follows the topic, which begins with its length in two bytes.

@@ -50,12 +50,14 @@ pub(super) enum Target {
 
 pub(super) struct Route {
     pub(super) filter: Option<Filter>,
+    /// The topic to which the route publishes XMPP messages.
     pub(super) topic: Option<String>,
+    /// Whether the route uses QoS 1.
     pub(super) requires_ack: bool,
     pub(super) target: Target,
 }
 
-/// The payload as text, if XML can hold it.
+/// The payload as text, if XML preserves it exactly. An XML parser would turn a carriage return into a line feed.
 fn payload_as_text(payload: &[u8]) -> Option<&str> {
     str::from_utf8(payload).ok().filter(|text| text.chars().all(|it| is_xml_char(it) && it != '\r'))
 }
@@ -186,8 +188,9 @@ impl Route {
         }
     }
 
-    /// Converts an MQTT message to XMPP actions, except for the recipients of the `preferred` routes. A retained
-    /// message is old, so it yields only a pubsub item or a presence.
+    /// Converts an MQTT message to XMPP actions. `preferred` lists the more reliable routes that match the message too.
+    /// Their recipients are skipped, so that nobody gets the message twice. A retained message is old, so it yields
+    /// only a pubsub item or a presence.
     pub(super) fn to_xmpp(
         &self,
         xmpp: &XmppHandle,

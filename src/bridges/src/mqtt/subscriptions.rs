@@ -3,6 +3,10 @@
 //!
 //! A broker may send one copy of a message for each matching subscription, or one for all. Subscription identifiers
 //! tell the copies apart. If the broker has none, overlapping filters are merged into one subscription.
+//!
+//! The broker keeps the bridge's session between connections. The session's *backlog* is the messages that the broker
+//! has queued for it. A *leftover* is a subscription in the session that no route needs any more. A `LinkId` is an
+//! index into `routes`, and `at` is an index into `Subscriptions::all`.
 
 use super::Version;
 use super::broker::{Limits, Reason};
@@ -32,9 +36,10 @@ struct Subscription {
     id: u32,
     links: Vec<LinkId>,
     state: State,
+    /// The number of connections that were lost during its SUBSCRIBE, since it was last granted.
     disconnects: u32,
-    /// Whether every further matching message has a copy for this subscription. The session's backlog may be older than
-    /// the subscription.
+    /// Whether every further matching message has a copy for this subscription. That is not yet so while the backlog
+    /// has messages that were queued before the subscription was made.
     is_in_effect: bool,
     /// Whether an earlier connection to the same session has made this subscription, and has received its retained
     /// messages.
@@ -78,11 +83,12 @@ impl Subscription {
 #[derive(Default)]
 pub(super) struct Subscriptions {
     all: Vec<Subscription>,
+    /// Whether the broker supports subscription identifiers.
     has_ids: bool,
     pub(super) leftovers: Leftovers,
     /// Whether a QoS 1 message has arrived since the last idle tick, so that the broker may have queued more.
     may_have_backlog: bool,
-    /// The same for retained messages.
+    /// Whether a retained message has arrived since the last idle tick, so that more may follow.
     may_have_retained_backlog: bool,
 }
 
@@ -117,6 +123,7 @@ impl Subscriptions {
             // After a crash, a broker may restore an older state of the session, so each connection subscribes again.
             if subscription.state == State::Active {
                 subscription.state = State::Wanted;
+                // If the connection ended while retained messages were arriving, the broker must send them again.
                 subscription.is_renewal = !self.may_have_retained_backlog;
                 if !has_session {
                     let error = "the broker did not keep the session, so messages published during the outage are lost";
@@ -210,6 +217,7 @@ impl Subscriptions {
         let subscription = &mut self.all[at];
         subscription.state = State::Active;
         subscription.disconnects = 0;
+        // Without identifiers, copies cannot be told apart, so there is no need to wait for the end of the backlog.
         subscription.is_in_effect |= !self.may_have_backlog || !self.has_ids;
         let grants_only_qos_0 = reason.code == 0;
         for link in subscription.links.iter().copied() {
@@ -223,7 +231,9 @@ impl Subscriptions {
         }
     }
 
-    /// `suspicion` is the connection's error, unless the broker has given a reason that cannot concern a packet.
+    /// Handles a lost connection. A broker may refuse a SUBSCRIBE by disconnecting, so the unanswered one counts as
+    /// refused after `DISCONNECTS_MAX` such losses. `suspicion` is the connection's error, or `None` if the cause is
+    /// known to be an outage.
     pub(super) fn on_disconnect(&mut self, status: &Status, routes: &[Route], suspicion: Option<&str>) {
         self.leftovers.on_disconnect();
         let Some(at) = self.position(State::Requested) else { return };
@@ -264,6 +274,7 @@ impl Subscriptions {
             return;
         }
         self.may_have_backlog |= message.id.is_some();
+        // The filters of the leftovers that may have caused this message.
         let mut suspects = Vec::new();
         for id in &message.subscription_ids {
             match self.all.iter_mut().find(|it| it.id == *id) {
@@ -281,7 +292,8 @@ impl Subscriptions {
         }
     }
 
-    /// The routes that get this message in some copy, each with whether this copy is theirs.
+    /// The routes that match the message. The flag is `true` if the route must relay this copy, and `false` if the
+    /// route gets another copy, through its own subscription.
     pub(super) fn routes_for(&self, routes: &[Route], message: &Message) -> Vec<(LinkId, bool)> {
         let is_named = |it: &Subscription| message.subscription_ids.contains(&it.id);
         let names_current_subscription = self.all.iter().any(is_named);

@@ -51,8 +51,8 @@ use crate::{Status, names, protocol};
 pub(crate) const QUEUE_CAPACITY: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 const REPORT_INTERVAL_MIN: Duration = Duration::from_millis(250);
-/// The space for links in a report. If the server refuses a report, as Vesta 0.1.1 does above 16 KiB, the next size is
-/// tried.
+/// The bytes that the links' details may take in a status report. If the server refuses a report, as Vesta 0.1.1 does
+/// above 16 KiB, the next size is tried.
 const REPORT_LINK_BYTES: [usize; 2] = [50_000, 0];
 
 /// A bridge's connection to the XMPP server.
@@ -74,7 +74,8 @@ pub struct ComponentConfig {
     pub host: Option<String>,
 }
 
-/// The XMPP side's view of a link.
+/// The XMPP side's view of a *link*, which pairs a room, a pubsub node or some accounts with a channel, topic or room
+/// of the other network.
 pub(crate) struct LinkConfig {
     /// The names of its two ends, for the status.
     pub(crate) xmpp: String,

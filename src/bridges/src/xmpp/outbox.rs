@@ -4,6 +4,10 @@
 //! The component protocol (XEP-0114) has no acknowledgements. A server processes one sender's stanzas to one recipient
 //! in order, so the response to a ping confirms the messages before the ping, unless they have bounced. Vesta responds
 //! once those messages are stored.
+//!
+//! Each link (a room or node, paired with its remote end) has its own queue. An action with an `origin` is a message
+//! that the bridge relays, and any other is the bridge's own. An *incidental* message, such as a reaction, does not
+//! show whether its link works.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -30,6 +34,7 @@ const PERSISTENT_RETRIES_MAX: u32 = 60;
 /// many lost connections, the batch's largest stanza is dropped, unless every server must accept its size (RFC
 /// 6120 §13.12).
 const LOST_CONNECTIONS_MAX: usize = 3;
+/// The content size up to which a stanza stays below the 10,000 bytes that every server must accept.
 const PORTABLE_CONTENT_BYTES: usize = 9_000;
 
 /// Counts a queue's attempts since the server last accepted one of its messages.
@@ -39,7 +44,7 @@ struct Failures {
     of_batch: u32,
     /// The retries after a permanent error. They add up across batches, so that an unusable link causes only one delay.
     of_link: u32,
-    /// The connections on which the current batch has got no complete answer.
+    /// The `connection_generation` of each connection on which the current batch has got no complete answer.
     connections: HashSet<u64>,
 }
 
@@ -236,8 +241,10 @@ impl XmppHandle {
     fn concerns_whole_link(&self, action: &Action, error: &Error) -> bool {
         match (error, &action.kind) {
             (Error::Refused(error), _) if error.condition == Condition::RemoteServerTimeout => true,
+            // The type `modify` blames the stanza's content.
             (Error::Refused(error), _) if error.kind == ErrorType::Modify => false,
             (_, ActionKind::RoomMessage(room, ..)) => self.own_nick(room).is_none(),
+            // An IQ is a request to the link's pubsub node.
             _ => action.stanza().is_some_and(|it| matches!(it.kind, StanzaType::Iq(_))),
         }
     }

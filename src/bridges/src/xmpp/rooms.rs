@@ -192,6 +192,7 @@ impl XmppHandle {
             if round.is_multiple_of(INTERVALS_PER_SELF_PING) && self.has_lost_room(room).await {
                 self.forget_occupant(room, &self.own_jid);
             }
+            // `join` does nothing while the bridge is in the room.
             let outcome = self.join(room, &self.own_jid, self.status.protocol).await;
             if let Some(room) = self.state.lock().rooms.get_mut(room) {
                 room.is_unreachable = matches!(outcome, Err(Error::TimedOut(_)));
@@ -286,6 +287,7 @@ impl XmppHandle {
         let outcome = received.map_err(|_| Error::NotConnected)?;
         let (_nick, is_created) = outcome?;
         if is_own {
+            // Even if no message arrives, a rejoin must request the history since this first join.
             self.with_room(room, |it| it.history_since_ms = it.history_since_ms.or(Some(started)))?;
         }
         if is_created {
