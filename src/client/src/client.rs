@@ -104,6 +104,7 @@ impl Client {
             closing: close_token.clone(),
         };
         tasks.spawn(connection.run(stream, SessionStart::Bound(established, None), jid));
+        // `TaskTracker::wait`, which `Client::close` calls, returns only if the tracker is closed.
         tasks.close();
         let client = Self {
             commands,

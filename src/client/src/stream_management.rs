@@ -144,6 +144,7 @@ impl StreamManagement {
             Input::KeepaliveDue | Input::Closing => Vec::new(),
             Input::ConnectionLost => {
                 self.is_ack_pending = false;
+                // The server has not answered `<enable/>`, so there is no session to resume.
                 if self.state == State::Enabling {
                     self.state = State::Unmanaged;
                 }

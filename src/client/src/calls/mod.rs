@@ -319,6 +319,7 @@ impl Call {
     /// # Errors
     /// As [`Client::send`].
     pub async fn hang_up(mut self) -> Result<(), Error> {
+        // An incoming session has the drop reason `decline` until it is accepted.
         let is_unanswered_incoming_call = self.session.drop_reason == Some("decline");
         let reason = if is_unanswered_incoming_call { "decline" } else { "success" };
         self.session.terminate(reason).await

@@ -311,6 +311,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
             _ => {}
         }
     }
+    // Jingle has the media stream id as a parameter of a source. SDP also has it as an attribute of the section.
     let msid = children_named(description, "source")
         .flat_map(Element::children)
         .find(|it| attribute_or_empty(it, "name") == "msid");
@@ -323,6 +324,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
 /// Converts a `session-initiate` or `session-accept` to SDP. Control characters are rejected, so that a peer cannot
 /// inject lines.
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
+    // The id must fit into a signed 64-bit integer, and start below 2^62 (RFC 3264 §5).
     let session_id = random::next_u64() >> 2;
     let mut lines: Vec<String> =
         vec!["v=0".into(), format!("o=- {session_id} 2 IN IP4 0.0.0.0"), "s=-".into(), "t=0 0".into()];
@@ -349,6 +351,7 @@ fn content_to_sdp(content: &Element, is_initiator: bool) -> Result<Vec<String>, 
         transport.child(DTLS_NS, "fingerprint").ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
     let senders = attribute_or_empty(content, "senders");
     let direction = DIRECTIONS.iter().find(|it| it.senders(is_initiator) == senders).map_or("sendrecv", |it| it.name);
+    // For DTLS, an offer leaves the role open, and an answer normally takes the active one (RFC 5763 §5).
     let default_setup = if is_initiator { "actpass" } else { "active" };
     let mut attributes = vec![
         format!("mid:{}", attribute_or_empty(content, "name")),

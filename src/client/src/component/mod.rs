@@ -177,6 +177,7 @@ impl Component {
     /// # Errors
     /// `domain` is not a domain.
     pub fn new(domain: &str, secret: &str, host: &str, port: u16) -> Result<Self, Error> {
+        // For a component, `StartTls` only means that the connection does not begin with TLS.
         let config = Config::new(domain, secret)?.with_server(host, port, Security::StartTls);
         if config.account.local().is_some() {
             return Err(Error::Malformed(format!("{domain} is not a domain")));

@@ -121,6 +121,7 @@ impl OutgoingFile {
         let mut file = tokio::fs::File::open(&path).await?;
         let mut chunk = vec![0; CHUNK_BYTES];
         let mut size = 0;
+        // Jingle announces SHA-256, and stream initiation (XEP-0096) only MD5.
         let mut hashers: Vec<_> =
             ["sha-256", "md5"].into_iter().filter_map(|name| Some((name, Hasher::new(name)?))).collect();
         loop {

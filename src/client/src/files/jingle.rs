@@ -308,7 +308,7 @@ async fn propose_in_band_fallback(transfer: &mut Transfer, sid: &str) -> Result<
 
 /// Waits until the recipient, who checks the hash first, confirms the file or ends the session.
 async fn wait_for_receipt(transfer: &mut Transfer) -> Result<()> {
-    // The session has a drop reason until it ends, and it may have ended while the data was sent.
+    // The session may have ended while the data was sent. Its `drop_reason` is `None` from then on.
     while transfer.session.drop_reason.is_some() {
         match with_stall_timeout(transfer.next_action()).await? {
             Ok(action) if action.child(FILE_TRANSFER_NS, "received").is_some() => break,
@@ -412,6 +412,7 @@ async fn accept_socks5(
     let wants_proxies = transport.children().next().is_none();
     let own_hosts = OfferedHosts::gather(&client, &peer, sid, options, wants_proxies).await?;
     transfer.send("session-accept", [description, socks5_transport(sid, &own_hosts)]).await?;
+    // Trying none of the sender's candidates makes SOCKS5 fail, so the sender falls back to an in-band stream.
     let offered = if options.in_band_only { None } else { Some(transport) };
     let is_initiator = false;
     transfer.negotiate_socks5(sid, own_hosts, offered, is_initiator).await

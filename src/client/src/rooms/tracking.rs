@@ -1,4 +1,7 @@
 //! Tracks the rooms that a client has joined, and converts their presence and messages into events. It does no I/O.
+//!
+//! After a lost session, the client rejoins each room and *catches up*: it reads the missed messages from the room's
+//! archive, and buffers the live ones until that is done.
 
 use std::collections::HashMap;
 
@@ -303,6 +306,7 @@ impl TrackedRoom {
                     }
                     return Some(RoomEvent::Entered { nick, is_new });
                 }
+                // A later self-presence is an ordinary update, so the state is put back.
                 state @ (State::CatchingUp(_) | State::Joined) => self.state = state,
             }
         }

@@ -136,6 +136,7 @@ impl<'a> Session<'a> {
         let may_read = self.may_read();
         let has_capacity = self.writer.has_capacity() && self.connection.stream_management.has_capacity();
         let has_undelivered = !self.connection.buffered_events.is_empty();
+        // Before the session waits, stream management requests an ack for the stanzas that were sent.
         let has_nothing_to_send = !has_capacity || self.connection.commands.is_empty();
         if has_nothing_to_send {
             self.step_stream_management(Input::SendQueueEmpty)?;
@@ -194,6 +195,7 @@ impl<'a> Session<'a> {
             // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
             Command::Request(Request { iq, results_max, reply }) => {
+                // If too many requests are pending, `add` has already sent the caller an error.
                 let is_registered = self.connection.pending_requests.add(&iq, results_max, reply);
                 if is_registered { self.send(iq) } else { Ok(()) }
             }

@@ -182,7 +182,8 @@ impl Session {
                         to_client.write_all(&input).await?;
                         return outcome.map(|_| ());
                     }
-                    // The server answers a held request with nothing when the next one arrives.
+                    // When a new request arrives, the server answers the one that it holds with an empty response. So
+                    // an empty response shows that the newest request has arrived.
                     has_last_arrived = input.len() == input_bytes;
                     poll_at = Instant::now() + POLL_DELAY;
                 }
@@ -218,6 +219,7 @@ impl Session {
             return None;
         }
         self.rid += 1;
+        // Only the request that terminates the session has a `type`.
         self.is_ending = attributes.iter().any(|(name, _)| *name == "type");
         Some(self.write_request(attributes, &content))
     }
