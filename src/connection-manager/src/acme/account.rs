@@ -1,4 +1,7 @@
 //! Loads, registers and updates the one ACME account that all connection managers use.
+//!
+//! The account is stored in the *shared state*, which is the key-value data that the managers share through the
+//! database. A *binding* ties a new ACME account to an existing account at the CA (RFC 8555 §7.3.4).
 
 use std::time::Duration;
 

@@ -64,7 +64,8 @@ impl Error {
         matches!(self, Self::Problem(problem) if kind_of(problem) == kind)
     }
 
-    /// Whether the ACME server or the database is unavailable, which says nothing about the name.
+    /// Whether the ACME server or the database is unavailable. Such a failure is not caused by the domain name in the
+    /// order.
     pub(super) fn is_outage(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::SharedState(_)) || self.is("serverInternal")
     }

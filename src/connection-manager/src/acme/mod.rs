@@ -94,6 +94,7 @@ impl Acme {
 
     /// Runs one task per name, so that a slow or failing name delays no other.
     pub(crate) async fn run(self: Arc<Self>) {
+        // The shared state is read through the routers, so wait until they can be reached.
         self.shared.uplink.wait_for_all_leaders().await;
         let mut changes = self.domain_names.subscribe();
         let mut tasks = JoinSet::new();

@@ -54,7 +54,8 @@ pub(super) async fn order_certificate(
     let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(attempt.run(replaces))).await;
     attempt.remove_challenge_responses().await;
     outcome.unwrap_or(Err(Error::TimedOut)).map_err(|error| Failure {
-        // Once validation has begun, the CA may count the failure against the name.
+        // An outage does not count against the rate limit. But once a challenge response is published, the CA may have
+        // begun to validate, and may count the failure against the name.
         is_outage: error.is_outage() && attempt.challenge_keys.is_empty(),
         retry_after: server.retry_after(),
         ..failure(error)
@@ -168,6 +169,7 @@ impl Attempt<'_> {
             OrderStatus::Pending => self.answer_challenges(order).await?,
             OrderStatus::Ready => {
                 let mut parameters = CertificateParams::new([self.subject()])?;
+                // This removes `rcgen`'s default common name, which is not among the order's identifiers.
                 parameters.distinguished_name = DistinguishedName::new();
                 let request = parameters.serialize_request(key)?;
                 order.finalize_csr(request.der()).await?;

@@ -1,4 +1,7 @@
 //! Keeps one name's certificate current: installs the stored one, and contacts the CA when the shared schedule says so.
+//!
+//! Every connection manager runs a renewer for each name. They share the certificate and the schedule through the
+//! database, and only the renewer that holds the name's lease contacts the CA.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,7 +109,8 @@ impl Renewer {
         if let Err(error) = Box::pin(renewer.reload()).await {
             tracing::warn!(name, %error, "cannot load the ACME certificate; retrying");
         }
-        // A restart ends the backoff only if the settings have changed.
+        // Changed settings may have corrected the cause of a failed order, so that order is repeated at once. A restart
+        // alone does not end the backoff.
         if renewer.schedule.settings != config.digest() {
             renewer.pending_request = renewer.failed_at().map(|at| RetryRequest { failed_at: Some(at) });
         }
@@ -155,6 +159,7 @@ impl Renewer {
         let lease = self.key("lease");
         let outcome = SharedState::new(&shared).with_lease(&lease, Box::pin(self.contact_ca())).await?;
         match outcome.transpose()? {
+            // Check again at once, which installs a new certificate and computes the next pause.
             Some(()) => Ok(Duration::ZERO),
             // Another manager holds the lease.
             None => Ok(BUSY_INTERVAL),
@@ -219,6 +224,7 @@ impl Renewer {
     async fn contact_ca(&mut self) -> Result<(), Error> {
         // The lease's previous holder may have done the work.
         self.reload().await?;
+        // If the request names another failure than the last one, another manager has already repeated that order.
         if let Some(request) = self.pending_request.filter(|request| request.failed_at == self.failed_at()) {
             tracing::debug!(name = self.name, ?request, "contacting the CA ahead of schedule");
             self.schedule.end_backoff();

@@ -178,6 +178,7 @@ impl Renewal {
         // A CA that calls every new certificate due must not cause a loop of orders.
         let earliest = self.obtained_at + backoff(FAILURE_BACKOFF, self.early_renewals).min(lifetime / 2);
         let picked = window.start + ((window.end - window.start) as f64 * random) as i64;
+        // Leave time for retries before the certificate expires, whatever the window says.
         let latest = self.expires_at - (lifetime / 4).min(DAY);
         self.due_at = picked.max(earliest).min(latest);
         self.window = Some(window);
