@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! SIGTERM ─► not ready, still accepting ─► stops accepting; waves ─► sessions resume elsewhere ─► links end
-//!            └──────── delay ─────────┘                     └───────────── timeout ──────────┘
+//!            └─ accept_grace_period ──┘
+//!            └───────────────────────────────────── timeout ────────────────────────────────────────┘
 //! ```
 //!
 //! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is
@@ -13,9 +14,10 @@
 //! Clients need the `<system-shutdown/>` error. After a bare end tag, Smack treats the session as ended and does not
 //! reconnect, and Conversations notices nothing until its next ping. After the error, Conversations resumes
 //! immediately, and Smack starts a new session. Both would resume within 15 seconds if the connection were only cut, as
-//! in rebalancing, but then no program could tell a shutdown from a failure. `<see-other-host/>` would name one host,
-//! and only clients that support it would go there. `location` in `<enabled/>` names the host to all clients that
-//! resume (`Resumption::location`).
+//! in rebalancing, but then no program could tell a shutdown from a failure.
+//!
+//! Vesta does not redirect clients with `<see-other-host/>`, because only some clients follow it. It can instead give
+//! every client an address for its resumption, as `location` in `<enabled/>` (`Resumption::location`).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -145,7 +145,7 @@ impl Module for Push {
         let app_server = AppServer::new(&self.0, &hooks.host().domain).map(Arc::new);
         let requests =
             Arc::new(Requests { registrations_max: self.0.registrations_max, app_server: app_server.clone() });
-        let notifier = Arc::new(Notifier(Arc::new(self.0.clone()), Arc::default()));
+        let notifier = Arc::new(Notifier { config: Arc::new(self.0.clone()), room_titles: Arc::default() });
         hooks.account.feature(NAMESPACE);
         hooks.iq_set(NAMESPACE, "enable", Scope::OwnAccount, requests.clone());
         hooks.iq_set(NAMESPACE, "disable", Scope::OwnAccount, requests.clone());

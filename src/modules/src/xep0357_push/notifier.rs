@@ -25,7 +25,10 @@ const UNACKED_EXAMINED_MAX: usize = 128;
 
 /// Watches an account's messages and sessions, and notifies its sleeping devices.
 #[derive(Clone)]
-pub(super) struct Notifier(pub(super) Arc<Config>, pub(super) Arc<RoomTitles>);
+pub(super) struct Notifier {
+    pub(super) config: Arc<Config>,
+    pub(super) room_titles: Arc<RoomTitles>,
+}
 
 /// The account's valid registrations. If the store fails, this logs the error and returns none.
 async fn load_registrations(context: &mut Context<'_>) -> Registrations {
@@ -130,16 +133,16 @@ impl Notifier {
         let key = message_key(stanza, &summary.content);
         let mut histories = Histories::take(context.account, &all);
         if let Some(retracted) = summary.retracted_key {
-            cancellation::cancel_retracted(context, &self.0, &mut histories, retracted);
+            cancellation::cancel_retracted(context, &self.config, &mut histories, retracted);
         }
         for registration in selected {
             let history = histories.of(&registration.target);
             let is_native = registration.native.is_some();
             // A native notification shows the message, so it is never repeated. A third-party one only wakes the
-            // client, which needs that again when it loses its connection. Only a room's two copies of a message, for
-            // the occupant and for the subscriber, are deduplicated there.
-            let may_repeat = !is_native && (is_unacked || !is_groupchat(stanza));
-            if !may_repeat && let Some(key) = key {
+            // client, which needs that again when it loses its connection. But a user who has both joined a room and
+            // subscribed to it gets each of its messages twice, and needs only one wake-up for the two copies.
+            let is_sent_once = is_native || (is_groupchat(stanza) && !is_unacked);
+            if is_sent_once && let Some(key) = key {
                 let is_new = history.insert(key);
                 if !is_new {
                     continue;
@@ -153,8 +156,8 @@ impl Notifier {
             let content = if is_native {
                 native_content(context, &summary).await
             } else {
-                // A deferred notification replaces the earlier one of its conversation. A third-party app server needs
-                // only one in all, so its notifications name no conversation.
+                // The rate limit defers at most one notification per conversation. One wake-up is enough for a
+                // third-party app server, so its notifications name no conversation.
                 Content { conversation: None, retraction_keys: Default::default(), ..summary.content.clone() }
             };
             self.send_or_defer(context, registration, history, content).await;
@@ -173,6 +176,7 @@ impl Notifier {
         let Admission::Deferred(delay) = history.admit(&content, context.now()) else {
             return self.send(context, registration, history, content).await;
         };
+        // Without a delay, an earlier notification has already started the timer for this period.
         if let Some(delay) = delay {
             let timer = Arc::new(PeriodEnd { notifier: self.clone(), target: registration.target.clone() });
             let is_scheduled = context.call_after(delay, timer).is_ok();
@@ -195,9 +199,9 @@ impl Notifier {
         mut content: Content,
     ) {
         let Some(native) = &registration.native else {
-            return third_party::publish(context, &self.0, registration, &content);
+            return third_party::publish(context, &self.config, registration, &content);
         };
-        let Some(gateway) = &self.0.gateway else { return context.count_event("push", "dropped", 1) };
+        let Some(gateway) = &self.config.gateway else { return context.count_event("push", "dropped", 1) };
         content.badge = Box::pin(badge::count(context, history.missed_messages)).await;
         match content.kind {
             Kind::Badge if content.badge.is_none() || content.badge == history.badge => return,
@@ -208,8 +212,7 @@ impl Notifier {
         let account = context.account.jid.clone();
         let node = registration.target.node.clone().unwrap_or_default();
         let notification = Notification { account, node, device: native.address.clone(), content };
-        let Self(_, room_titles) = self;
-        match Box::pin(room_titles.get(context, notification.content.conversation.as_deref())).await {
+        match Box::pin(self.room_titles.get(context, notification.content.conversation.as_deref())).await {
             Some(title) => gateway.0.send_from_room(notification, title),
             None => gateway.0.send(notification),
         }
@@ -271,7 +274,7 @@ impl Hook<SessionAvailable> for Notifier {
 #[async_trait]
 impl Hook<SessionActivity> for Notifier {
     fn applies(&self, event: &SessionActivity) -> bool {
-        self.0.gateway.is_some() || matches!(event.activity, Activity::Detached | Activity::Inactive)
+        self.config.gateway.is_some() || matches!(event.activity, Activity::Detached | Activity::Inactive)
     }
 
     async fn on(&self, context: &mut Context<'_>, SessionActivity { session, activity }: &mut SessionActivity) -> Flow {

@@ -160,7 +160,8 @@ impl<'p> MergedView<'p> {
         let action = action_element(pubsub).unwrap_or(pubsub);
         let node = action.attribute("node").unwrap_or_default();
         let next = match (action.namespace(), action.name(), request.is_set()) {
-            // This comes before the check for shared bookmarks, because a client may save one that was withdrawn.
+            // This comes before the check for shared bookmarks. A client may save its copy of a shared bookmark that
+            // an administrator has deleted since, and `publish` recognizes such a copy by its content.
             (ns::PUBSUB, "publish", true) => self.publish(context, node, action).await?,
             _ if self.shared.is_empty() => Next::Forward,
             (ns::PUBSUB, "items", false) => {
@@ -177,8 +178,9 @@ impl<'p> MergedView<'p> {
         let rewritten = match next {
             Next::Answer(answer) => return Ok(answer),
             Next::ReplaceItems(items) => {
-                let options = pubsub.children().filter(|it| it.name() != action.name()).cloned();
-                Some(replace_children(pubsub, [replace_children(action, items)]).with_children(options))
+                let new_action = replace_children(action, items);
+                let other_children = pubsub.children().filter(|it| it.name() != action.name()).cloned();
+                Some(replace_children(pubsub, [new_action]).with_children(other_children))
             }
             Next::Forward => None,
         };
@@ -209,6 +211,7 @@ impl<'p> MergedView<'p> {
         let Some(item) = item else { return Ok(Next::Forward) };
         let Some(payload) = only_child(item) else { return Ok(Next::Forward) };
         if self.shared.may_be_in(payload) && node == LEGACY_NODE {
+            // The notifications after the commit show only the shared bookmarks that the client has kept.
             self.shared.retain_listed(payload);
             let own_part = self.own_part(context, payload).await?;
             return Ok(Next::ReplaceItems(vec![replace_children(item, [own_part])]));
@@ -231,6 +234,7 @@ impl<'p> MergedView<'p> {
         let mut remaining = Vec::new();
         for item in action.children() {
             let id = item.attribute("id").unwrap_or_default();
+            // A shared room is also taken out of the view, so that the notifications after the commit omit it.
             let is_shared = if node == LEGACY_NODE { id == LEGACY_ITEM_ID } else { self.shared.remove_room(id) };
             if !is_shared || self.is_stored(context, node, id).await? {
                 remaining.push(item.clone());

@@ -1,7 +1,7 @@
 //! Moves sessions to emptier connection managers after a scale-up.
 //!
 //! Each manager sends its [`LoadReport`] to the routers, gets those of all managers back, and decides for itself. It
-//! ends streams exactly as [`super::drain`] does, so clients resume in the same way.
+//! detaches sessions as [`super::drain`] does, so clients resume in the same way.
 //!
 //! There is no coordinator, and nothing enters Raft. Managers neither refuse connections nor turn unready to steer
 //! clients, because a sticky load balancer would lock those clients out.

@@ -107,7 +107,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
 struct CreationCheck;
 
 impl CreationCheck {
-    /// After this time, the cluster's detection of rollbacks would notice the loss of the account's creation.
+    /// How long after the creation the check runs. A later rollback loses enough writes for the cluster to detect it.
     const DELAY: Duration = Duration::from_secs(3);
 
     fn schedule(context: &mut Context<'_>) {
@@ -187,8 +187,8 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     context.account.filter_rules = None;
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
-    // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in
-    // flight to a room.
+    // Services and name guards now revoke the account's affiliations and rights. The removal stays marked as pending
+    // even if they succeed, because a stanza from the account may still be in flight to a room.
     let services_outcome = notify_services(context).await;
     let guards_outcome = notify_name_guards(context).await;
     if let Err(error) = services_outcome.and(guards_outcome) {
@@ -224,7 +224,8 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
     Ok(())
 }
 
-/// Like [`finish_removal`]. Returns `false` if a pending rename still needs the grants to this name.
+/// Revokes what others have granted to a removed account's name, and marks the removal as finished. The old name of a
+/// renamed account also counts as removed. Returns `false`, and does nothing, while that rename is moving the grants.
 async fn release_name(context: &mut Context<'_>) -> Result<bool, AccountError> {
     let ports = context.ports;
     if !ports.store().is_removal_pending(&context.account.jid).await? {
@@ -233,7 +234,8 @@ async fn release_name(context: &mut Context<'_>) -> Result<bool, AccountError> {
     if ports.store().pending_rename(&context.account.jid).await?.is_some() {
         return Ok(false);
     }
-    // A router that runs an older release may have created a new account with this name.
+    // A router that runs an older release may have created a new account with this name. That account keeps its
+    // sessions and grants, and only the services are told of the removal.
     let is_name_unused = !context.account.exists(ports).await?;
     if is_name_unused {
         end_other_sessions(context, account_removed_error).await;

@@ -81,8 +81,9 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
     .await
 }
 
-/// Refuses a retransmitted message that is missing from the archive although a later one from its client is there (P3).
-/// Its first copy was bounced, which leaves no deduplication key. The store's state must be loaded.
+/// Refuses a retransmitted message that is missing from the archive although a later one from its client is there.
+/// Storing it now would break the client's order (guarantee P3). The gap means that an earlier leader has bounced the
+/// first copy, because a bounce leaves no deduplication key. The store's state must be loaded.
 pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelope) -> Result<(), StanzaError> {
     let is_stored = |key| {
         let keys = DedupHashes { server_key: Some(key), origin_id_hash: None };
@@ -109,8 +110,8 @@ async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelo
     copy::notify_sent(context, stanza.clone()).await;
 }
 
-/// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries, so that the
-/// next leader can find it.
+/// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries. The next leader
+/// can then recognize the message by its origin id, although the store has no record of the message.
 pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
     if let Some(DedupHash(origin)) = keys.origin_id_hash
         && stanza.unstored_dedup_key().is_some()
@@ -425,13 +426,16 @@ pub(super) fn overloaded_error() -> StanzaError {
 pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelope) {
     let is_added = true;
     context.account.message_store.adjust_offline_count(is_added);
+    // The cache remembers one sender and resource that have no offline messages, and this message may be theirs.
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
         context.account.message_store.set_jid_pair_without_offline_messages(None);
     }
 }
 
 /// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
-/// `was_queued` is `false` if the empty write that held the duplicate's place in the queue has failed.
+///
+/// A duplicate waits by submitting an empty write, which completes after the first copy's. `was_queued` is `false` if
+/// that empty write has failed. The duplicate then counts as complete only if the first copy is no longer pending.
 pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
     let is_done =
         |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);

@@ -11,7 +11,8 @@ use crate::store::SqlStore;
 pub struct RecoveryEmail {
     /// The address.
     pub email: String,
-    /// Whether the user has proved that they receive its email. Otherwise an administrator has entered it.
+    /// Whether the user has proved that they receive its email. Otherwise an administrator has entered it, or it
+    /// was copied from the user's profile.
     pub is_confirmed: bool,
 }
 
@@ -52,6 +53,7 @@ impl SqlStore {
     /// Copies the profile's email address to one batch of a domain's accounts that have no recovery address. Returns
     /// those accounts, which all sort after `after`.
     pub async fn adopt_profile_emails(&self, domain: &str, after: &str) -> Result<Vec<String>, StoreError> {
+        // The range means `domain = $1 AND account > $2`, written as bounds of the index on `(domain, account)`.
         let sql = "INSERT INTO recovery_emails (account, email, source) SELECT account, trim(email), 'profile' FROM user_index i \
                    WHERE (domain, account) > ($1, $2) AND domain <= $1 AND email LIKE '%@%' \
                    AND NOT EXISTS (SELECT 1 FROM recovery_emails r WHERE r.account = i.account) \
