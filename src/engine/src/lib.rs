@@ -39,7 +39,7 @@ pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
 pub use data::{
     account_id, archive_ids, audit, catalog, dedup, extension, host, inbox_index, message_store, ports, push, rename,
-    replay, retraction, session, store, submission, writes,
+    replay, retraction, session, store, submission, tenure, writes,
 };
 pub use engine::{Engine, Settings};
 pub use login::verify_password;

@@ -22,6 +22,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType, ns};
 
 use crate::ItemKind;
 use crate::duplicates::RecentRows;
+use crate::inherited_names::InheritedNames;
 use crate::rename::{RenameMap, Renames};
 use crate::writer::{Batch, BatchWriter};
 use crate::xml::{self, SkipReason};
@@ -134,6 +135,7 @@ pub struct Importer {
     pub(crate) store: Option<Arc<SqlStore>>,
     accounts: HashMap<BareJid, AccountState>,
     ids: HashMap<BareJid, AccountId>,
+    inherited_names: InheritedNames,
     /// The rename map, until [`Importer::plan_renames`] turns it into `renames`.
     pub(crate) rename_map: Option<RenameMap>,
     pub(crate) renames: Renames,
@@ -186,7 +188,9 @@ impl Importer {
         let mut writer_thread = None;
         let mut room_secret_seed = Secret::new(random_bytes::<32>());
         let mut ids = HashMap::new();
+        let mut inherited_names = InheritedNames::default();
         if let Some(store) = &store {
+            inherited_names = runtime.block_on(InheritedNames::load(store, options.now))?;
             ids = runtime.block_on(load_ids(store))?;
             accounts = runtime.block_on(load_account_states(store, &options.source_id))?;
         }
@@ -205,6 +209,7 @@ impl Importer {
             store,
             accounts,
             ids,
+            inherited_names,
             rename_map: None,
             renames: Renames::None,
             recent_rows: RecentRows::default(),
@@ -270,6 +275,9 @@ impl Importer {
                 if replaces { self.id_of(jid) } else { AccountId::from_number(u128::from_le_bytes(random_bytes())) };
             self.ids.insert(jid.clone(), id.clone());
             self.batch.push((jid.clone(), Row::Id(id)));
+            if let Some(tenure) = self.inherited_names.tenure(jid.as_str()) {
+                self.batch.push((jid.clone(), Row::Tenure(tenure)));
+            }
         }
         self.add_changes(jid, self.renames.origin_change(jid))?;
         self.flush_if_full()
@@ -344,6 +352,9 @@ impl Importer {
     pub(crate) fn add_row(&mut self, jid: &BareJid, mut row: Row) -> Result<()> {
         if !self.recent_rows.admit(jid, &mut row, &mut self.report) {
             return Ok(());
+        }
+        if let Row::Change(change) = &mut row {
+            self.inherited_names.mark(change);
         }
         self.batch_bytes += match &row {
             Row::Change(Change::Log(entry)) => entry.stanza.len(),

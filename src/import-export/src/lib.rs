@@ -28,6 +28,7 @@ pub mod backup;
 mod delimited;
 mod duplicates;
 mod importer;
+mod inherited_names;
 mod item_kind;
 #[cfg(feature = "importers")]
 pub mod openfire;

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::{Tenure, TenureChange};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
@@ -198,6 +199,11 @@ pub trait Database: Store {
 
     /// Deletes messages from an archive, and returns how many there were.
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError>;
+
+    /// The tenures of an account whose rename is pending. They tell its data from that of the old name's earlier owners.
+    async fn tenure_change(&self, _rename: &Rename) -> Result<TenureChange, StoreError> {
+        Ok(TenureChange { old: Tenure::UNLIMITED, new: Tenure::UNLIMITED, has_predecessor: false })
+    }
 
     /// Replaces the stanzas of messages while a rename is pending. Fails if one has changed since it was read.
     async fn rewrite_messages(

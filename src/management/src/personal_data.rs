@@ -8,6 +8,7 @@ use futures_channel::mpsc;
 use futures_util::{SinkExt, Stream, StreamExt, stream};
 use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::Tenure;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::coded::{ErrorKind, Result, none_if_not_found};
@@ -159,6 +160,9 @@ impl Declarations {
 pub struct Erasure {
     /// The erased account.
     pub account: BareJid,
+    /// Data with the account's name that this does not cover is an earlier owner's, and stays. It is set when the
+    /// account has been removed.
+    pub tenure: Tenure,
     /// Whether other accounts, rooms and nodes keep the erased account's messages and items.
     pub keep_conversations: bool,
     /// The number of deleted files.
@@ -176,6 +180,7 @@ impl Erasure {
     pub fn new(account: BareJid, keep_conversations: bool) -> Self {
         Self {
             account,
+            tenure: Tenure::UNLIMITED,
             keep_conversations,
             deleted_file_count: 0,
             remaining_file_count: 0,

@@ -5,6 +5,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element, ns};
 
 pub use crate::xep0060_pubsub::Item;
+pub use crate::xep0060_pubsub::publishers::mark_item;
 pub use crate::xep0060_pubsub::stored::{NodeSnapshot, read_nodes};
 use crate::xep0060_pubsub::{Limits, ServiceProfile, stored as nodes};
 use crate::xep0163_pep::Conversions;

@@ -1,6 +1,8 @@
 //! The former names of released methods, kept as deprecated aliases.
 
 use vesta_engine::StoreError;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::rename::Rename;
 use vesta_xmpp::BareJid;
 
 use crate::database::durability::Durability;
@@ -17,6 +19,17 @@ impl SqlStore {
     #[deprecated(note = "renamed to `is_used_by_other_processes`")]
     pub async fn has_other_users(&self) -> Result<bool, StoreError> {
         self.is_used_by_other_processes().await
+    }
+
+    /// The message id up to which the messages that name `address` are older than the tenure of the account `name`, or
+    /// 0 if `address` has no removed owners.
+    #[deprecated(note = "use `erased_tenure` or `Database::tenure_change`, which also know the marked messages")]
+    pub async fn end_of_predecessors(&self, address: &BareJid, name: &BareJid) -> Result<StoredId, StoreError> {
+        if address == name {
+            return Ok(self.erased_tenure(name).await?.last_earlier_id());
+        }
+        let change = self.read_tenure_change(&Rename { old: address.clone(), new: name.clone() }).await?;
+        Ok(if change.has_predecessor { change.old.last_earlier_id() } else { StoredId(0) })
     }
 
     /// The former name of [`Self::check_durability`].

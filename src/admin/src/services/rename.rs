@@ -97,11 +97,13 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
 /// Attributes to the new name the messages that modules relayed to other accounts, so that an erasure finds them.
 async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
     let hosts = admin.hosts();
+    let tenures = call.database().tenure_change(rename).await?;
     let mut mentions = Mentions::new(&admin.store, &hosts, &rename.old, Some(&[])).await?;
     while let Some(messages) = mentions.next_batch().await? {
         for message in messages {
             for module in CommandSet::get().modules.account_data() {
-                if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
+                if let Some(readdressed) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
+                    && let Some(new) = tenures.move_message(message.id, &message.stanza, readdressed)
                     && let Ok(owner) = BareJid::from_prepared(&message.owner)
                 {
                     let old = StoredMessage { id: message.id, archived: false, stanza: message.stanza.into() };

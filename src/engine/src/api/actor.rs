@@ -11,6 +11,7 @@ use super::hooks::Hooks;
 use crate::api::features::ClusterFeature;
 use crate::data::account_id::{AccountId, SenderStamp};
 use crate::data::store::StoreError;
+use crate::data::tenure::Tenure;
 
 impl Context<'_> {
     /// The permanent id of a local or remote account.
@@ -20,6 +21,15 @@ impl Context<'_> {
             return Ok(owner.id);
         }
         Ok(AccountId::from_name(account))
+    }
+
+    /// The tenure of the local account that has this name. It is unlimited for any other address.
+    pub async fn tenure_of(&self, name: &BareJid) -> Result<Tenure, StoreError> {
+        let is_local = self.routes.is_host(name.domain());
+        if is_local && let Some(owner) = self.store().name_owner(name).await? {
+            return Ok(owner.tenure());
+        }
+        Ok(Tenure::UNLIMITED)
     }
 
     /// The permanent id of a stanza's sender. A client's presence to a service usually needs no query.
@@ -40,6 +50,12 @@ impl Context<'_> {
     /// Whether a module is enabled at the virtual host that a host's or a service's domain belongs to.
     pub fn has_module_at(&self, domain: &str, module: &str) -> bool {
         self.deployment.hooks_for(domain).is_some_and(|hooks| hooks.has_module(module))
+    }
+
+    /// The domains that a module serves at the virtual host that a host's or a service's domain belongs to.
+    pub fn module_domains_at(&self, domain: &str, module: &str) -> Vec<String> {
+        let Some(hooks) = self.deployment.hooks_for(domain) else { return Vec::new() };
+        hooks.claimed_domains(module).filter(|it| self.routes.is_local(it)).map(str::to_owned).collect()
     }
 
     /// Whether the recipient's filters would let a stanza pass if it came directly. A service asks before it relays the

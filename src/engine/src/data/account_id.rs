@@ -3,6 +3,7 @@
 use vesta_xmpp::postmark::Postmark;
 use vesta_xmpp::{BareJid, Envelope};
 
+use super::tenure::Tenure;
 use super::time::Timestamp;
 
 /// 32 random hexadecimal digits. An account from before release 0.1.3, a guest and a remote user have their bare JID as
@@ -37,9 +38,16 @@ impl AccountId {
 pub struct NameOwner {
     /// Its permanent id.
     pub id: AccountId,
-    /// The time since which the owner has had the name. Earlier messages from the name are another owner's. The time is
-    /// 0 for an imported account, because the account is older than its database row.
+    /// The time since which the owner has had the name: that of its creation or its last rename. It is 0 for an
+    /// imported account whose name has had no earlier owner, because the account is older than its database row.
     pub since: Timestamp,
+}
+
+impl NameOwner {
+    /// The period in which the owner has had the name, which decides what stored data is the owner's.
+    pub fn tenure(&self) -> Tenure {
+        Tenure(self.since)
+    }
 }
 
 /// The account that has or had an id.

@@ -2,7 +2,8 @@
 //!
 //! - the author of a room's message, and a message's content before its retraction, for audited reads by
 //!   administrators;
-//! - the arrival time, if the time in the message's id differs from it.
+//! - the arrival time, if the time in the message's id differs from it;
+//! - the mark of a [tenure](super::tenure).
 //!
 //! They are children of the stored stanza, so they expire and are erased with it.
 //! [`StoredMessage::read`](super::message_store::StoredMessage::read) removes them.

@@ -15,7 +15,7 @@
 //! - `audit`, `retraction`: the parts of a stored message that only administrators see; the XML of retractions
 //! - `catalog`: the sorted lists of a service's rooms or nodes
 //! - `feed`, `replay`: an entity's messages to subscribed accounts; those for a recipient that is behind
-//! - `account_id`, `rename`: an account's permanent id; its change of name
+//! - `account_id`, `rename`, `tenure`: an account's permanent id; its change of name; which owner of a name is meant
 //! - `submission`: messages that a command sends in the name of an account or a room
 //! - `errors`, `secrets`, `time`: errors as senders see them; shared keys; timestamps
 
@@ -56,5 +56,6 @@ mod store_error;
 mod store_records;
 pub mod submission;
 pub(crate) mod subscription_state;
+pub mod tenure;
 pub(crate) mod time;
 pub mod writes;

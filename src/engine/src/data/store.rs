@@ -140,6 +140,13 @@ pub trait Store: Send + Sync + 'static {
         Ok(Some(NameOwner { id: AccountId::from_name(name), since: Timestamp(0) }))
     }
 
+    /// When an account was created, whatever its names since then. The time is 0 for an imported account, and `None` if
+    /// the account does not exist.
+    async fn creation_time(&self, account: &BareJid) -> Result<Option<Timestamp>, StoreError> {
+        // A store that cannot rename has given each account its name at its creation.
+        Ok(self.name_owner(account).await?.map(|owner| owner.since))
+    }
+
     /// The account with this stored id. `None` after its erasure, and for an id that is only a name.
     async fn id_owner(&self, _: &AccountId) -> Result<Option<IdOwner>, StoreError> {
         Ok(None)

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, OutboundMessage};
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::retraction::{self, author, is_tombstone, sender_assigned_ids};
+use vesta_engine::tenure::Tenure;
 use vesta_engine::{Store, StoreError, Timestamp, audit};
 use vesta_management::Role::Administrator;
 use vesta_management::coded::Error;
@@ -94,19 +95,20 @@ impl Retractor {
         let (requester, _occupant) = author(&request);
         let is_own = requester == context.account.jid.as_str();
         // A name's next owner cannot retract the messages of an earlier one.
-        let after = if is_own { None } else { last_id_before_current_owner(context, &peer).await? };
+        let tenure = if is_own { Tenure::UNLIMITED } else { context.tenure_of(&peer).await? };
         let is_target = |message: &Element| is_retracted_by(message, &request, &target_id, is_own);
         let is_one_page = has_search_failed_recently(context, &peer);
 
         // The retracted message may still be on its way to the store.
         context.wait_for_writes().await?;
         for view in VIEWS {
-            let query = StoredQuery { after, ..conversation(view, Some(&peer)) };
-            let Some(stored) = find_newest(context, query.clone(), is_one_page, is_target).await? else { continue };
+            let query = conversation(view, Some(&peer));
+            let scan = Scan::new(query.clone()).within(tenure);
+            let Some(stored) = find_newest(context, scan, is_one_page, is_target).await? else { continue };
             if !is_tombstone(&stored.stanza) {
                 let retraction_id = stanza.id.as_deref().unwrap_or(&target_id);
                 let keeps_original = self.keeps_retracted_content(context.store()).await?;
-                tombstone(context, retraction_id, keeps_original).store(context, &stored, query).await?;
+                tombstone(context, retraction_id, keeps_original).store_within(context, &stored, query, tenure).await?;
             }
             return Ok(());
         }
@@ -123,18 +125,6 @@ impl Retractor {
             RetractedMessages::Delete => Ok(false),
         }
     }
-}
-
-/// The last id from before the name `peer` went to its current owner. `None` if the name is not that of a local
-/// account, or if there is no such id.
-async fn last_id_before_current_owner(context: &Context<'_>, peer: &BareJid) -> Result<Option<StoredId>, StoreError> {
-    if !context.routes.is_host(peer.domain()) {
-        return Ok(None);
-    }
-    let Some(owner) = context.store().name_owner(peer).await? else { return Ok(None) };
-    let StoredId(first_id) = StoredId::first_at_or_after(owner.since);
-    // A query's `after` bound is exclusive, so the bound is one less than the owner's first id.
-    Ok(first_id.checked_sub(1).map(StoredId))
 }
 
 /// Whether `message` has the id `target_id` and the same author as the retraction `request`. `is_own` says that the
@@ -156,14 +146,13 @@ fn has_search_failed_recently(context: &Context<'_>, peer: &BareJid) -> bool {
     failed.peer == *peer && failed.at.0.abs_diff(context.now().0) < SEARCH_PAUSE_MS
 }
 
-/// The newest entry within `query` for which `is_wanted` holds. With `is_one_page`, only the first page is searched.
+/// The newest entry of `scan` for which `is_wanted` holds. With `is_one_page`, only the first page is searched.
 async fn find_newest(
     context: &Context<'_>,
-    query: StoredQuery,
+    mut scan: Scan,
     is_one_page: bool,
     is_wanted: impl Fn(&Element) -> bool,
 ) -> Result<Option<StoredMessage>, StoreError> {
-    let mut scan = Scan::new(query);
     while let Some(page) = scan.next(context.store(), &context.account.jid).await? {
         let found = page.iter().rfind(|entry| Element::parse(&entry.stanza).is_ok_and(|message| is_wanted(&message)));
         if found.is_some() || is_one_page {

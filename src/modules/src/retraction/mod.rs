@@ -25,6 +25,7 @@ use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredMessage, StoredQuery};
 use vesta_engine::retraction::{author, corrected_id, is_tombstone, sender_assigned_ids};
 use vesta_engine::store::Change;
+use vesta_engine::tenure::{self, Tenure};
 use vesta_engine::{StoreError, audit};
 use vesta_xmpp::{Element, ns};
 
@@ -62,7 +63,7 @@ impl Tombstone {
         let mut children = Vec::new();
         for child in message.children() {
             match (child.namespace(), child.name()) {
-                (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author" | "correction") => {
+                (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author" | "correction" | tenure::MARK_NAME) => {
                     children.push(child.without_content());
                 }
                 (ns::STANZA_ID, "origin-id") | (ns::MUC_USER, "x") if is_direct => {
@@ -91,10 +92,21 @@ impl Tombstone {
         stored: &StoredMessage,
         conversation: StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
+        self.store_within(context, stored, conversation, Tenure::UNLIMITED).await
+    }
+
+    /// Like [`Tombstone::store`], but leaves the versions that the `tenure` of the message's sender does not cover.
+    async fn store_within(
+        &self,
+        context: &Context<'_>,
+        stored: &StoredMessage,
+        conversation: StoredQuery,
+        tenure: Tenure,
+    ) -> Result<Vec<StoredMessage>, StoreError> {
         let conversation = StoredQuery { ids: None, limit: BATCH_SIZE, ..conversation };
-        let (first, original) = load_first_version(context, stored, &conversation).await?;
+        let (first, original) = load_first_version(context, stored, &conversation, tenure).await?;
         let mut replaced = vec![self.replace(&first, &original, Version::First)];
-        replaced.extend(self.tombstones_of_corrections(context, &first, &original, conversation).await?);
+        replaced.extend(self.tombstones_of_corrections(context, &first, &original, conversation, tenure).await?);
         let changes = replaced.iter().map(|it| Change::LogReplace { id: it.id, stanza: it.stanza.clone() }).collect();
         context.write(changes).await?;
         Ok(replaced)
@@ -108,11 +120,13 @@ impl Tombstone {
         first: &StoredMessage,
         original: &Element,
         conversation: StoredQuery,
+        tenure: Tenure,
     ) -> Result<Vec<StoredMessage>, StoreError> {
         let mut tombstones = Vec::new();
         let mut corrections = Corrections::of(original);
         let mut later =
-            Scan::new(StoredQuery { after: Some(first.id), before: None, backwards: false, ..conversation });
+            Scan::new(StoredQuery { after: Some(first.id), before: None, backwards: false, ..conversation })
+                .within(tenure);
         while let Some(batch) = later.next(context.store(), &context.account.jid).await? {
             for entry in batch.iter().filter(|it| may_be_correction(it)) {
                 let Ok(message) = Element::parse(&entry.stanza) else { continue };
@@ -149,10 +163,12 @@ async fn load_first_version(
     context: &Context<'_>,
     stored: &StoredMessage,
     conversation: &StoredQuery,
+    tenure: Tenure,
 ) -> Result<(StoredMessage, Element), StoreError> {
     let mut message = crate::entity::parse_stored_xml(&stored.stanza)?;
     let mut entry = stored.clone();
-    let mut earlier = Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() });
+    let mut earlier =
+        Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() }).within(tenure);
     while corrected_id(&message).is_some() {
         let Some(batch) = earlier.next(context.store(), &context.account.jid).await? else { break };
         let newest_first =

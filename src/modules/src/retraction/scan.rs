@@ -1,6 +1,7 @@
 //! Reads a conversation in batches, as far as a retraction or an edit reaches.
 
 use vesta_engine::message_store::{StoredMessage, StoredQuery};
+use vesta_engine::tenure::Tenure;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
@@ -12,13 +13,20 @@ const REACH_BYTES: usize = 16 << 20;
 pub(crate) struct Scan {
     /// The query for the next batch. `None` once all messages are read.
     pub(crate) rest: Option<StoredQuery>,
+    /// The messages that this does not cover are skipped.
+    tenure: Tenure,
     messages_left: usize,
     bytes_left: usize,
 }
 
 impl Scan {
     pub(crate) fn new(query: StoredQuery) -> Self {
-        Self { rest: Some(query), messages_left: REACH_MESSAGES, bytes_left: REACH_BYTES }
+        Self { rest: Some(query), tenure: Tenure::UNLIMITED, messages_left: REACH_MESSAGES, bytes_left: REACH_BYTES }
+    }
+
+    /// The same scan without the messages of the peer's earlier owners. `tenure` is that of its current one.
+    pub(crate) fn within(self, tenure: Tenure) -> Self {
+        Self { tenure, ..self }
     }
 
     /// The same scan with twice the reach.
@@ -37,7 +45,7 @@ impl Scan {
             return Ok(None);
         }
         let Some(query) = self.rest.take() else { return Ok(None) };
-        let batch = store.log_page(owner, &query).await?;
+        let mut batch = store.log_page(owner, &query).await?;
         self.messages_left = self.messages_left.saturating_sub(batch.len());
         self.bytes_left = self.bytes_left.saturating_sub(batch.iter().map(|it| it.stanza.len()).sum());
         let is_last_batch = batch.len() < query.limit as usize;
@@ -48,6 +56,7 @@ impl Scan {
         } else {
             Some(StoredQuery { after: batch.last().map(|it| it.id), ..query })
         };
+        batch.retain(|it| self.tenure.covers_message(it.id, &it.stanza));
         Ok(Some(batch))
     }
 }

@@ -15,6 +15,7 @@ use super::access::{self, WriteAccess};
 use super::errors::{bad_request, pubsub_error, unsupported};
 use super::node::{Node, item_collection};
 use super::options::Preset;
+use super::publishers::Publisher;
 use super::quota::item_bytes;
 use super::transaction::{NAME_BYTES_MAX, Request, Transaction, submitted_form, wrap_in_pubsub};
 use crate::entity::{hash_name, parse_boolean, parse_stored_xml};
@@ -49,7 +50,7 @@ impl Item {
         let element = parse_stored_xml(&value)?;
         let payload = element.children().next().cloned();
         let publisher = element.attribute("publisher").unwrap_or_default().to_owned();
-        Ok(Self { id: entry.key, payload, publisher, published_at: Timestamp(entry.position / MICROS_PER_MS) })
+        Ok(Self { published_at: publication_time(&entry), id: entry.key, payload, publisher })
     }
 
     /// The `<item/>` for a result (namespace `ns::PUBSUB`) or for a notification. A notification has the payload only
@@ -60,6 +61,10 @@ impl Item {
             if namespace == ns::PUBSUB || node.options.is_enabled("deliver_payloads") { self.payload } else { None };
         Element::new(namespace, "item").with("id", self.id).with_optional("publisher", publisher).with_children(payload)
     }
+}
+
+pub(super) fn publication_time(entry: &ItemEntry) -> Timestamp {
+    Timestamp(entry.position / MICROS_PER_MS)
 }
 
 /// The range of store positions (publication times in microseconds) of the items that have not expired.
@@ -171,7 +176,7 @@ impl Transaction<'_> {
     fn check_write_access(&self, context: &Context<'_>, request: &Request<'_>) -> Result<WriteAccess, Refusal> {
         let node = self.node(request.node()?)?;
         let affiliation = self.affiliation(node, request.from);
-        let is_subscribed = node.is_subscribed(request.from, context.now());
+        let is_subscribed = node.has_approved_subscription(request.from, context.now());
         match access::write_access(affiliation, node.options.get("publish_model"), is_subscribed) {
             WriteAccess::Nothing => Err(Condition::Forbidden.into()),
             rights => Ok(rights),
@@ -189,13 +194,16 @@ impl Transaction<'_> {
         if rights >= WriteAccess::AllItems {
             return Ok(());
         }
-        let Some(item) = self.load_item(context, request.node()?, id).await? else { return Ok(()) };
-        if item.publisher != request.from.bare_str() {
-            return Err(Condition::Forbidden.into());
-        }
+        let name = request.node()?;
+        let entries = self.unexpired_entries(context, name).await?;
+        let Some(entry) = entries.into_iter().find(|entry| entry.key == id) else { return Ok(()) };
+        let store = context.store();
+        let stored =
+            store.items(&context.account.jid, &item_collection(name), entry.position..=entry.position, 1).await?;
         // An earlier account with the same name may have published the item.
-        let current_account = context.store().name_owner(&request.from.to_bare()).await?;
-        let is_own = current_account.is_none_or(|account| account.since <= item.published_at);
+        let requester = request.from.to_bare();
+        let publisher = Publisher::new(&requester, context.tenure_of(&requester).await?);
+        let is_own = stored.iter().all(|(entry, value)| publisher.has_published(value, publication_time(entry)));
         if is_own { Ok(()) } else { Err(Condition::Forbidden.into()) }
     }
 

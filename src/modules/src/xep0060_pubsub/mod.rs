@@ -9,6 +9,7 @@
 //! - `transaction`: loads nodes, dispatches a request, and commits
 //! - `lifecycle`: creates, configures and deletes nodes (§8.1 to §8.4)
 //! - `items`: retrieves, publishes and retracts items (§6.5, §7)
+//! - `publishers`: which account has published a stored item
 //! - `subscriptions`: a subscriber's requests (§5.6 to §6.4)
 //! - `members`: an owner's requests about subscriptions and affiliations (§8.6 to §8.9)
 //! - `quota`: the limits on stored bytes and on the number of personal nodes
@@ -38,6 +39,7 @@ mod notifications;
 mod options;
 mod owner_view;
 pub(crate) mod personal_data;
+pub(crate) mod publishers;
 mod quota;
 pub(crate) mod requests;
 mod service;

@@ -1,27 +1,26 @@
 //! Exports and erases an account's data in nodes that outlive it: its memberships, its name as their creator, and its
 //! items.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::Treatment;
 use vesta_engine::{DomainKind, Timestamp};
 use vesta_management::coded::Result;
 use vesta_management::personal_data::{AccountData, Erasure, Export};
 use vesta_management::{CommandContext, Database, database};
 use vesta_xmpp::{BareJid, Element};
 
-use super::Item;
+use super::items::publication_time;
 use super::node::{NODES_KEY, item_collection, member_key};
+use super::publishers::Publisher;
 use super::requests::{AsOwner, Erase, Retract, Set};
 use super::transaction::Transaction;
 use crate::erasure::{erase_from_values, refers_to};
 
 /// The pubsub part of an account's export, rename and erasure. Its fields identify the items that other users keep
 /// about the account.
-///
-/// A stored item begins with its publisher, so the code below finds an account's items by comparing the start of each
-/// stored value with `stored_item_prefix`.
 pub(crate) struct PubsubPersonalData {
     /// The node of read markers, whose item ids are addresses.
     pub(crate) markers_node: &'static str,
@@ -40,21 +39,30 @@ impl AccountData for PubsubPersonalData {
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
-        let old_prefix = stored_item_prefix(&rename.old);
-        let new_prefix = stored_item_prefix(&rename.new);
+        let tenures = call.database().tenure_change(rename).await?;
+        let old = Publisher::new(&rename.old, tenures.old);
+        let new = Publisher::new(&rename.new, tenures.new);
         let mut after = database::Item::default();
         loop {
-            let mut items = call.database().items_about(&rename.old, &after, old_prefix.len()).await?;
+            let mut items = call.database().items_about(&rename.old, &after, old.head_bytes()).await?;
+            let mut times = PublicationTimes::default();
             // These owners' items are rewritten directly in the database, so the owners must reload afterwards.
             let mut owners = BTreeSet::new();
             for item in &items {
                 let Some(node) = node_of_collection(&item.collection) else { continue };
-                let is_published_by_account = item.value_prefix == old_prefix;
-                if is_published_by_account {
-                    call.database().rewrite_item_prefix(rename, item, &new_prefix).await?;
-                    if let Ok(owner) = BareJid::parse(&item.owner) {
-                        owners.insert(owner);
-                    }
+                if old.is_named_in(&item.value_prefix)
+                    && let Ok(owner) = BareJid::parse(&item.owner)
+                {
+                    let is_own = owner == rename.new || times.is_published_by(call, &old, &owner, item).await?;
+                    let new_prefix = match tenures.treatment(is_own) {
+                        Treatment::MoveAndMark => &new.marked_prefix,
+                        Treatment::Move => &new.prefix,
+                        Treatment::Keep => continue,
+                    };
+                    let value_prefix = old.name_and_mark(&item.value_prefix).to_vec();
+                    let replaced = database::Item { value_prefix, ..item.clone() };
+                    call.database().rewrite_item_prefix(rename, &replaced, new_prefix).await?;
+                    owners.insert(owner);
                 }
                 let is_notification_setting = (self.is_setting_for)(node, &item.key, &rename.old);
                 if is_notification_setting && let Ok(owner) = BareJid::parse(&item.owner) {
@@ -78,15 +86,16 @@ impl AccountData for PubsubPersonalData {
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings
 /// (XEP-0492) for it.
 async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-    let prefix = stored_item_prefix(&erasure.account);
+    let publisher = Publisher::new(&erasure.account, erasure.tenure);
     let mut after = database::Item::default();
     loop {
-        let mut items = call.database().items_about(&erasure.account, &after, prefix.len()).await?;
+        let mut items = call.database().items_about(&erasure.account, &after, publisher.head_bytes()).await?;
+        let mut times = PublicationTimes::default();
         for item in &items {
             let (Some(node), Ok(owner)) = (node_of_collection(&item.collection), BareJid::parse(&item.owner)) else {
                 continue;
             };
-            let is_published_by_account = item.value_prefix == prefix;
+            let is_published_by_account = times.is_published_by(call, &publisher, &owner, item).await?;
             let is_read_marker = node == data.markers_node && item.key.as_str() == erasure.account.as_str();
             let concerns_account =
                 is_published_by_account || is_read_marker || (data.is_setting_for)(node, &item.key, &erasure.account);
@@ -115,11 +124,31 @@ fn erase_request(nodes: &Element, account: &BareJid) -> Option<Erase> {
     is_creator.then(|| Erase { account: account.clone() })
 }
 
-/// The prefix of every stored item from this publisher: the start tag, up to the end of its `publisher` attribute.
-fn stored_item_prefix(publisher: &BareJid) -> Vec<u8> {
-    let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published_at: Timestamp(0) };
-    let bytes = item.to_bytes();
-    bytes.strip_suffix(b"/>").unwrap_or(&bytes).to_vec()
+/// The publication times of the items in the collections that have been read, by owner, collection and key.
+#[derive(Default)]
+struct PublicationTimes(BTreeMap<(BareJid, String), BTreeMap<String, Timestamp>>);
+
+impl PublicationTimes {
+    /// Whether `publisher` has published an item of `owner`. Each collection's index is read at most once.
+    async fn is_published_by(
+        &mut self,
+        call: &CommandContext,
+        publisher: &Publisher,
+        owner: &BareJid,
+        item: &database::Item,
+    ) -> Result<bool> {
+        if !publisher.is_named_in(&item.value_prefix) {
+            return Ok(false);
+        }
+        let collection = (owner.clone(), item.collection.clone());
+        if !self.0.contains_key(&collection) {
+            let entries = call.database().item_index(owner, &item.collection).await?;
+            let times = entries.iter().map(|entry| (entry.key.clone(), publication_time(entry))).collect();
+            self.0.insert(collection.clone(), times);
+        }
+        let time = self.0.get(&collection).and_then(|times| times.get(&item.key));
+        Ok(time.is_some_and(|time| publisher.has_published(&item.value_prefix, *time)))
+    }
 }
 
 /// The name of the node whose items are stored in this collection.

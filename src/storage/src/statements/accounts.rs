@@ -44,8 +44,7 @@ pub(crate) async fn increment_generation(
 
 /// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are
 /// deleted with `$1`. The last statement blocks logins for now, because bans and blocks may still have the old address.
-const MOVE_STATEMENTS: [&str; 13] = [
-    "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
+const MOVE_STATEMENTS: [&str; 12] = [
     "UPDATE credentials SET account = $2 WHERE account = $1",
     "UPDATE roster_items SET account = $2 WHERE account = $1",
     "UPDATE account_data SET account = $2 WHERE account = $1",
@@ -88,6 +87,11 @@ pub(crate) async fn move_account(
     if copied == 0 {
         return Ok(false);
     }
+    // An account without a stored id has its name as its id. That id must stay the old name.
+    let sql = "INSERT INTO account_ids (id, account, name, since) VALUES ($1, $1, $1, NULL) ON CONFLICT DO NOTHING";
+    connection.execute(sql, &[old_name]).await?;
+    let sql = "UPDATE account_ids SET account = $2, name = $2, formerly_named_at = named_at, named_at = $3 WHERE account = $1";
+    connection.execute(sql, &[old_name, new_name, Value::from_u64(now.0)]).await?;
     for sql in MOVE_STATEMENTS {
         connection.execute(sql, &[old_name, new_name]).await?;
     }

@@ -148,6 +148,10 @@ impl Store for SqlStore {
         super::accounts::ids::name_owner(&self.reader, name).await
     }
 
+    async fn creation_time(&self, account: &BareJid) -> Result<Option<Timestamp>, StoreError> {
+        super::accounts::ids::creation_time(&self.reader, account).await
+    }
+
     async fn id_owner(&self, id: &AccountId) -> Result<Option<IdOwner>, StoreError> {
         super::accounts::ids::id_owner(&self.reader, id).await
     }

@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::MessageEntry;
 use vesta_engine::store::{Change, Credentials};
+use vesta_engine::tenure::Tenure;
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
@@ -39,6 +40,8 @@ pub enum Row {
     Id(AccountId),
     /// Changes the id to the one in an export, unless another account here has or had that.
     ExportedId(AccountId),
+    /// Starts the account's tenure of its name, which has had an earlier owner.
+    Tenure(Tenure),
     /// Corrects the account's creation time.
     Created(Timestamp),
     /// Replaces the account's verifiers for the given hash functions.
@@ -84,6 +87,7 @@ enum Statement {
     MessageStore,
     Id,
     ExportedId,
+    NamedAt,
     CreatedAt,
     Verifier,
     Lock,
@@ -96,7 +100,7 @@ enum Statement {
 }
 
 /// The number of variants of `Statement`, which index the arrays of statements and of their values.
-const STATEMENT_COUNT: usize = 14;
+const STATEMENT_COUNT: usize = 15;
 
 static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> =
     LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
@@ -161,6 +165,10 @@ fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
             "UPDATE account_ids SET id = new_id FROM rows WHERE account_ids.account = rows.account \
              AND (SELECT 1 FROM account_ids o WHERE o.id = new_id) IS NULL AND ((SELECT 1 FROM accounts a WHERE a.account = new_id) IS NULL \
              OR (SELECT 1 FROM account_ids n WHERE n.account = new_id) IS NOT NULL)",
+        ),
+        bulk(
+            &[("at", Integer)],
+            "UPDATE account_ids SET named_at = rows.at FROM rows WHERE account_ids.account = rows.account",
         ),
         bulk(
             &[("at", Integer)],
@@ -234,6 +242,7 @@ impl<'a> Inputs<'a> {
             }
             Row::Id(id) => self.push(Statement::Id, account, &[Value::Jid(account), Value::Text(id.as_str())]),
             Row::ExportedId(id) => self.push(Statement::ExportedId, account, &[Value::Text(id.as_str())]),
+            Row::Tenure(Tenure(start)) => self.push(Statement::NamedAt, account, &[Value::from_u64(start.0)]),
             Row::Created(at) => self.push(Statement::CreatedAt, account, &[Value::from_u64(at.0)]),
             Row::Credentials(credentials) => self.add_verifiers(account, credentials, encoded),
             Row::Locked => self.push(Statement::Lock, account, &[]),

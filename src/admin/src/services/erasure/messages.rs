@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use vesta_engine::audit;
+use vesta_engine::tenure::Tenure;
 use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
 use vesta_modules::xep0045_muc::administration::authors::indexed_authors;
@@ -40,8 +42,7 @@ pub(super) async fn erase(
     marked: MarkedHolders,
 ) -> Result<()> {
     let account = &erasure.account.clone();
-    // Messages up to this id belong to earlier owners of the account's name, and stay.
-    let last_predecessor_id = admin.store.end_of_predecessors(account, account).await?;
+    let tenure = erasure.tenure;
     let only_being_erased = true;
     let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
@@ -52,10 +53,15 @@ pub(super) async fn erase(
     let is_served = |domain: &str| call.engine().host_of(domain).is_some();
     let mut mentions = Mentions::new(&admin.store, &hosts, account, authors.as_deref()).await?;
     while let Some(messages) = mentions.next_batch().await? {
-        for message in messages.into_iter().filter(|it| it.id > last_predecessor_id) {
+        for message in messages {
             let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza)) else {
                 continue;
             };
+            // The messages of the name's earlier owners stay.
+            let has_own_id = audit::author(&stanza).is_some_and(|author| ids.contains(&author));
+            if !has_own_id && !tenure.covers_message(message.id, &message.stanza) {
+                continue;
+            }
             let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()) else { continue };
             if involves_account(admin, call, &stanza, &from, account).await? {
                 // A room occupant's private message also has an entry in the owner's inbox (XEP-0430).
@@ -75,7 +81,7 @@ pub(super) async fn erase(
     admin.store.invalidate_caches(&changed_owners).await?;
     // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are
     // not served now.
-    let had_earlier_owners = last_predecessor_id.0 != 0;
+    let had_earlier_owners = tenure != Tenure::UNLIMITED;
     if !had_earlier_owners {
         let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
         admin.store.forget_holders(marked, is_erased_from).await?;

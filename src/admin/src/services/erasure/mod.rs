@@ -58,6 +58,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     // that are marked here.
     admin.store.mark_ids_for_erasure(account).await?;
     let account_existed = remove_account(admin, account, &mut erasure).await?;
+    erasure.tenure = admin.store.erased_tenure(account).await?;
     let roster_entry_count = rosters::erase(admin, account).await?;
     // The index of the archives that hold the account's messages must be marked before the modules read them.
     let marked = if options.keep_conversations { None } else { Some(messages::mark_holders(admin, account).await?) };

@@ -33,7 +33,8 @@ impl AccountData for RoomPersonalData {
         // An account from an earlier release has its name as its id, and so shares the id with the name's former
         // owners. Messages from before the current owner are left out.
         let is_name_as_id = owner.id.as_str().contains('@');
-        let since = if is_name_as_id { owner.since } else { Timestamp(0) };
+        let created_at = if is_name_as_id { database.creation_time(account).await? } else { None };
+        let since = created_at.unwrap_or(Timestamp(0));
         let mut messages = RoomMessages::find(database, account, owner.id).await?;
         while let Some((room, page)) = messages.next().await? {
             for message in page.into_iter().filter(|it| it.id.arrival_time() >= since) {

@@ -50,9 +50,9 @@ pub(super) async fn broadcast_message(
         let is_author_id_a_name = accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@'));
         if is_author_id_a_name
             && let Some(sender) = stanza.sender_bare_jid()
-            && let Some(owner) = context.store().name_owner(&sender).await?
+            && let Some(created_at) = context.store().creation_time(&sender).await?
         {
-            retraction.since = owner.since;
+            retraction.since = created_at;
         }
         Box::pin(retract(context, &mut room, &retraction, service.keeps_retracted)).await?;
     }

@@ -3,10 +3,13 @@
 //! A *name* is a bare JID, and can have several *owners* over time: the current account, and removed ones. A row of
 //! `account_ids` outlives its account, and then has `account` NULL. `since` is the time in milliseconds before which
 //! the account has no messages, or 0 or NULL if that is unknown. An account without a row has its name as its id.
+//!
+//! The account's [tenure](vesta_engine::tenure) of its name starts at `named_at`, or at its creation if that is NULL.
 
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
 use vesta_engine::message_store::StoredId;
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::{Tenure, TenureChange};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
@@ -14,16 +17,42 @@ use crate::database::reads::Reader;
 use crate::database::{Value, read_account_jid};
 use crate::store::SqlStore;
 
-/// The id of the account that has this name, and since when it has had the name. Without a stored id, the name is the
-/// id.
-pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+/// An existing account's id, and the times of its life.
+struct History {
+    id: AccountId,
+    created_at: Timestamp,
+    tenure: Tenure,
+    /// The tenure of its name before the last rename.
+    former_tenure: Tenure,
+}
+
+async fn read_history(reader: &Reader, name: &BareJid) -> Result<Option<History>, StoreError> {
     // A new account's credential generation starts at its time of creation, in microseconds. An imported account's does
     // not, and its `since` is 0.
     let sql = "SELECT COALESCE(id, a.account) AS id, \
-               COALESCE(since, CASE WHEN generation / 1000 >= created_at THEN created_at ELSE 0 END) AS since \
+               COALESCE(since, CASE WHEN generation / 1000 >= created_at THEN created_at ELSE 0 END) AS since, \
+               COALESCE(named_at, 0) AS named_at, COALESCE(formerly_named_at, 0) AS formerly_named_at \
                FROM accounts a LEFT JOIN account_ids i ON i.account = a.account WHERE a.account = $1";
     let Some(row) = reader.fetch_optional_row(sql, &[Value::Jid(name)]).await? else { return Ok(None) };
-    Ok(Some(NameOwner { id: AccountId::new(&row.get::<String>("id")?), since: Timestamp(row.get_u64("since")?) }))
+    let created_at = Timestamp(row.get_u64("since")?);
+    let tenure = |column| row.get_u64(column).map(|start| Tenure(created_at.max(Timestamp(start))));
+    Ok(Some(History {
+        id: AccountId::new(&row.get::<String>("id")?),
+        created_at,
+        tenure: tenure("named_at")?,
+        former_tenure: tenure("formerly_named_at")?,
+    }))
+}
+
+/// The id of the account that has this name, and since when it has had the name. Without a stored id, the name is the
+/// id.
+pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
+    let history = read_history(reader, name).await?;
+    Ok(history.map(|History { id, tenure: Tenure(since), .. }| NameOwner { id, since }))
+}
+
+pub(crate) async fn creation_time(reader: &Reader, account: &BareJid) -> Result<Option<Timestamp>, StoreError> {
+    Ok(read_history(reader, account).await?.map(|history| history.created_at))
 }
 
 /// The name of the account with this stored id, and whether that account has been removed.
@@ -44,16 +73,43 @@ impl SqlStore {
         rows.iter().map(|row| Ok(AccountId::new(&row.get::<String>("id")?))).collect()
     }
 
-    /// The message id up to which the messages that name `address` are those of its removed owners, or 0 if it has
-    /// none. `name` is the current name of the account that is being renamed or erased.
-    pub async fn end_of_predecessors(&self, address: &BareJid, name: &BareJid) -> Result<StoredId, StoreError> {
-        let sql = "SELECT COALESCE(MIN(COALESCE(since, 0)), 0) AS since FROM account_ids \
-                   WHERE name = $2 AND (account IS NOT NULL OR is_being_erased) \
-                   AND EXISTS (SELECT 1 FROM account_ids o WHERE o.name = $1 AND o.account IS NULL AND NOT o.is_being_erased)";
-        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(address), Value::Jid(name)]).await?;
-        let since = Timestamp(row.map_or(Ok(0), |row| row.get_u64("since"))?);
-        let StoredId(first_own_id) = StoredId::first_at_or_after(since);
-        Ok(StoredId(first_own_id.saturating_sub(1)))
+    /// Whether a name has a removed owner that no erasure has marked.
+    async fn has_predecessor(&self, name: &BareJid) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 FROM account_ids WHERE name = $1 AND account IS NULL AND NOT is_being_erased LIMIT 1";
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Jid(name)]).await?.is_some())
+    }
+
+    /// The tenures of the account whose rename is pending.
+    pub(crate) async fn read_tenure_change(&self, rename: &Rename) -> Result<TenureChange, StoreError> {
+        let history = read_history(&self.reader, &rename.new).await?;
+        Ok(TenureChange {
+            old: history.as_ref().map_or(Tenure::UNLIMITED, |it| it.former_tenure),
+            new: history.as_ref().map_or(Tenure::UNLIMITED, |it| it.tenure),
+            has_predecessor: self.has_predecessor(&rename.old).await?,
+        })
+    }
+
+    /// The tenure whose data an erasure of this name deletes. It is unlimited unless an earlier owner's data must stay.
+    pub async fn erased_tenure(&self, name: &BareJid) -> Result<Tenure, StoreError> {
+        if !self.has_predecessor(name).await? {
+            return Ok(Tenure::UNLIMITED);
+        }
+        let sql = "SELECT COALESCE(MIN(COALESCE(named_at, since, 0)), 0) AS since FROM account_ids \
+                   WHERE name = $1 AND (account IS NOT NULL OR is_being_erased)";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(name)]).await?;
+        let since = row.map_or(Ok(0), |row| row.get_u64("since"))?;
+        Ok(Tenure(Timestamp(since)))
+    }
+
+    /// The next page of the names that have a removed owner, each with its current owner's tenure. A name without a
+    /// current owner has `next`.
+    pub async fn inherited_names_after(&self, after: &str, next: Tenure) -> Result<Vec<(BareJid, Tenure)>, StoreError> {
+        let sql = "SELECT o.name AS account, COALESCE(c.named_at, c.since, $2) AS since \
+                   FROM account_ids o LEFT JOIN account_ids c ON c.account = o.name \
+                   WHERE o.name > $1 AND o.account IS NULL ORDER BY o.name LIMIT 1000";
+        let Tenure(Timestamp(next_start)) = next;
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::from_u64(next_start)]).await?;
+        rows.iter().map(|row| Ok((read_account_jid(row)?, Tenure(Timestamp(row.get_u64("since")?))))).collect()
     }
 
     /// A lower bound for the ids of these accounts' messages. A name that is no stored id stands for its owners that
@@ -76,7 +132,8 @@ impl SqlStore {
         rows.iter().map(|row| Ok((read_account_jid(row)?, AccountId::new(&row.get::<String>("id")?)))).collect()
     }
 
-    /// Stores a renamed account's old name as its id, unless it has a stored one.
+    /// Stores a renamed account's old name as its id, unless it has a stored one. It lacks one only if a router of an
+    /// earlier release has moved it.
     pub async fn keep_id_after_rename(&self, Rename { old, new }: &Rename) -> Result<(), StoreError> {
         let sql = "INSERT INTO account_ids (id, account, name, since) SELECT $1, account, account, NULL FROM accounts WHERE account = $2 \
                    ON CONFLICT DO NOTHING";
@@ -88,7 +145,8 @@ impl SqlStore {
     /// If the name has no current owner and no interrupted erasure, this marks the ids of all its removed owners. Such
     /// an erasure also covers owners without a stored id, so their `since` becomes 0.
     pub async fn mark_ids_for_erasure(&self, name: &BareJid) -> Result<(), StoreError> {
-        let sql = "UPDATE account_ids SET is_being_erased = TRUE, since = CASE WHEN account IS NULL THEN 0 ELSE since END \
+        let sql = "UPDATE account_ids SET is_being_erased = TRUE, since = CASE WHEN account IS NULL THEN 0 ELSE since END, \
+                   named_at = CASE WHEN account IS NULL THEN NULL ELSE named_at END \
                    WHERE name = $1 AND (account IS NOT NULL \
                    OR NOT EXISTS (SELECT 1 FROM account_ids o WHERE o.name = $1 AND (o.account IS NOT NULL OR o.is_being_erased)))";
         self.reader.fetch_rows(sql, &[Value::Jid(name)]).await.map(drop)

@@ -7,6 +7,7 @@ use vesta_engine::StoreError;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::TenureChange;
 use vesta_management::database::{
     AccountValue, Database, FoundMember, Item, KeyedRequest, MemberQuery, MessageBatch, MessageHolders, ReadValue,
 };
@@ -165,6 +166,10 @@ impl Database for SqlStore {
     async fn ids_being_erased(&self, name: &BareJid) -> Result<Vec<AccountId>, StoreError> {
         let only_being_erased = true;
         self.ids_of_name(name, only_being_erased).await
+    }
+
+    async fn tenure_change(&self, rename: &Rename) -> Result<TenureChange, StoreError> {
+        self.read_tenure_change(rename).await
     }
 
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError> {

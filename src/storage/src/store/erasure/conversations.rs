@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::tenure::Tenure;
 use vesta_management::database::MessageBatch;
 use vesta_xmpp::BareJid;
 
@@ -43,10 +44,10 @@ impl SqlStore {
     /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and
     /// their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
-        let after = self.end_of_predecessors(account, account).await?;
-        // Messages up to `after` are with earlier accounts of this name. They are kept, so their rows in the index
-        // `message_holders` must stay too.
-        let is_first_owner = after.0 == 0;
+        let tenure = self.erased_tenure(account).await?;
+        // The messages with earlier accounts of this name are kept, so their rows in the index `message_holders` must
+        // stay too.
+        let is_first_owner = tenure == Tenure::UNLIMITED;
         let mut next_store = 0;
         let mut count = 0;
         let mut owners = Vec::new();
@@ -60,7 +61,7 @@ impl SqlStore {
             // The index rows are marked before the messages are deleted, and removed afterwards. A message that arrives
             // in between clears the mark, so that its row stays.
             let marked = self.mark_peer(account, stores_to_unlist).await?;
-            let counts = self.erase_conversations_in(&numbers, account, after).await?;
+            let counts = self.erase_conversations_in(&numbers, account, tenure).await?;
             self.forget_holders(marked, |_holder| true).await?;
 
             count += counts.values().sum::<u64>();
@@ -75,28 +76,32 @@ impl SqlStore {
         }
     }
 
-    /// Deletes these stores' messages with `account` that are newer than `after`. Returns each store's number of
-    /// deleted messages.
+    /// Deletes these stores' messages with `account` that `tenure` covers. Returns each store's number of deleted
+    /// messages.
     async fn erase_conversations_in(
         &self,
         stores: &[u64],
         account: &BareJid,
-        after: StoredId,
+        tenure: Tenure,
     ) -> Result<BTreeMap<u64, u64>, StoreError> {
         let mut counts = BTreeMap::new();
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($owners, '[]', '{}')::int[]) \
-             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) AND id > $after LIMIT $limit",
+             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) \
+             AND (id > $after OR position($mark IN stanza) > 0) LIMIT $limit",
             "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($owners)) \
-             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) AND id > $after LIMIT $limit",
+             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) \
+             AND (id > $after OR instr(stanza, $mark) > 0) LIMIT $limit",
         );
         let owners = number_list(stores.iter().copied());
+        let mark = tenure.message_mark();
         let values = [
             ("owners", Value::Text(&owners)),
             ("peer_hash", Value::Integer(peer::hash(account))),
             ("peer", Value::Jid(account)),
             ("limit", Value::from_u64(BATCH_SIZE)),
-            ("after", Value::from_u64(after.0)),
+            ("after", Value::from_u64(tenure.last_earlier_id().0)),
+            ("mark", Value::Bytes(&mark)),
         ];
         let statement = bind_by_name(sql, &values)?;
         loop {

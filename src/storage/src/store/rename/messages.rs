@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::rename::Rename;
+use vesta_engine::tenure::TenureChange;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::database::{BulkStatement, ColumnType, Value};
@@ -47,18 +48,24 @@ struct Update {
     new_peer: Option<Jid>,
 }
 
+/// The messages of one store that a rename readdresses.
+#[derive(Clone, Copy)]
+enum Scope {
+    /// All messages, because the store is the renamed account's.
+    OwnStore,
+    /// Another account's conversation with the old address, except the messages of that name's earlier owners.
+    Conversation(TenureChange),
+}
+
 impl SqlStore {
     /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of
     /// the accounts at `hosts`.
     pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
         if let Some(store) = self.message_store_number(rename.new.as_str()).await? {
-            let any_peer = None;
-            let from_start = 0;
-            self.readdress_store(rename, store, any_peer, from_start).await?;
+            self.readdress_store(rename, store, Scope::OwnStore).await?;
         }
         self.copy_address_holders(rename).await?;
-        // Messages up to this id name an earlier account with the old address, and must not be rewritten.
-        let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
+        let tenures = self.read_tenure_change(rename).await?;
         let mut first = 0;
         loop {
             let stores = self.stores_with_peer(&rename.old, first).await?;
@@ -68,16 +75,15 @@ impl SqlStore {
             let local = Vec::from_iter(local.map(|store| store.number));
             // Once its conversation is readdressed, a store is removed from the index `message_holders` under the old
             // name. But conversations with the old name's earlier owners keep that name, so then the rows must stay.
-            let is_first_owner = after == 0;
-            let stores_to_unlist: &[u64] = if is_first_owner { &local } else { &[] };
+            let stores_to_unlist: &[u64] = if tenures.has_predecessor { &[] } else { &local };
             let marked = self.mark_peer(&rename.old, stores_to_unlist).await?;
-            self.readdress_peers(rename, &local, after).await?;
+            self.readdress_peers(rename, &local, tenures).await?;
             self.forget_holders(marked, |_holder| true).await?;
         }
     }
 
     /// Readdresses those of `stores` that have a conversation with the old address.
-    async fn readdress_peers(&self, rename: &Rename, stores: &[u64], after: u64) -> Result<(), StoreError> {
+    async fn readdress_peers(&self, rename: &Rename, stores: &[u64], tenures: TenureChange) -> Result<(), StoreError> {
         let sql = self.for_dialect(
             "SELECT CAST(owner AS BIGINT) AS number FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
              AND peer_hash = $2 LIMIT $3",
@@ -91,7 +97,7 @@ impl SqlStore {
             let rows = self.reader.fetch_archive_rows(sql, &values).await?;
             for row in &rows {
                 if let Some(store) = stores.take(&row.get_u64("number")?) {
-                    self.readdress_store(rename, store, Some(hash), after).await?;
+                    self.readdress_store(rename, store, Scope::Conversation(tenures)).await?;
                 }
             }
             if (rows.len() as u64) < BATCH_SIZE {
@@ -101,14 +107,13 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Readdresses one store's messages after the id `after`. With `peer_hash`, it reads only that conversation.
-    async fn readdress_store(
-        &self,
-        rename: &Rename,
-        store: u64,
-        peer_hash: Option<i64>,
-        mut after: u64,
-    ) -> Result<(), StoreError> {
+    /// Readdresses one store's messages.
+    async fn readdress_store(&self, rename: &Rename, store: u64, scope: Scope) -> Result<(), StoreError> {
+        let peer_hash = match scope {
+            Scope::OwnStore => None,
+            Scope::Conversation(_) => Some(peer::hash(&rename.old)),
+        };
+        let mut after = 0;
         let sql = match peer_hash {
             Some(_) => {
                 "SELECT id, peer, stanza FROM log_entries WHERE owner = $1 AND id > $2 AND peer_hash = $4 ORDER BY id LIMIT $3"
@@ -126,9 +131,17 @@ impl SqlStore {
                 let old_stanza = row.get::<Vec<u8>>("stanza")?;
                 let new_peer = rename.apply(&row.get::<String>("peer")?);
                 let new_stanza = rename.apply_to_stanza(&old_stanza);
-                if new_stanza.is_some() || new_peer.is_some() {
-                    let new_stanza = new_stanza.map_or_else(|| old_stanza.clone(), Vec::from);
-                    updates.push(Update { id: row.get_u64("id")?, old_stanza, new_stanza, new_peer });
+                if new_stanza.is_none() && new_peer.is_none() {
+                    continue;
+                }
+                let id = row.get_u64("id")?;
+                let readdressed = new_stanza.map_or_else(|| old_stanza.clone(), Vec::from);
+                let moved = match scope {
+                    Scope::OwnStore => Some(readdressed),
+                    Scope::Conversation(tenures) => tenures.move_message(StoredId(id), &old_stanza, readdressed),
+                };
+                if let Some(new_stanza) = moved {
+                    updates.push(Update { id, old_stanza, new_stanza, new_peer });
                 }
             }
             self.update_messages(rename, store, &updates).await?;
