@@ -177,7 +177,7 @@ impl IqHandler for OwnAccountHandler {
         let Self(config) = self;
         if submitted.remove {
             let allows_removal = config.enabled && config.account_deletion;
-            if allows_removal && !has_rights(context).await? {
+            if allows_removal && may_remove_itself(context).await? {
                 return remove_own_account(context).await;
             }
         } else if config.password_change {
@@ -196,11 +196,14 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
         && request.stanza.to.as_ref().is_none_or(|to| to.domain() == account.domain())
 }
 
-/// Whether the user has a privilege or a role. Such a user may be the last administrator, and so must not remove the
-/// account.
-async fn has_rights(context: &Context<'_>) -> Result<bool, StanzaError> {
-    let access = context.store().access(&context.account.jid).await?;
-    Ok(context.is_privileged() || access.is_some_and(|access| access.has_role))
+/// Whether the user may remove the account. One with a privilege or a role may not, because that user may be the last
+/// administrator. Nor may a provider's user, whose next login would create the account again, outside the groups that
+/// restrict it.
+async fn may_remove_itself(context: &Context<'_>) -> Result<bool, StanzaError> {
+    let access = context.store().access(&context.account.jid).await?.unwrap_or_default();
+    let has_rights = context.is_privileged() || access.has_role;
+    let is_from_provider = access.is_external() || !access.has_password;
+    Ok(!has_rights && !is_from_provider)
 }
 
 async fn remove_own_account(context: &mut Context<'_>) -> IqAnswer {

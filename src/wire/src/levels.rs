@@ -72,6 +72,8 @@ pub const TOKEN_SCOPES: u32 = 10;
 pub const CATCH_UP_ON_RESUMPTION: u32 = 10;
 /// A new leader continues the backlogs of sessions and peers that are behind.
 pub const BACKLOGS: u32 = 11;
+/// Routers take the account page's marker out of a vCard.
+pub const OWN_PROFILE_EDITS: u32 = 11;
 /// A bind carries the account's limit of sessions, and a session may have more than 1,000 recipients of directed
 /// presence.
 pub const ACCOUNT_LIMITS: u32 = 11;

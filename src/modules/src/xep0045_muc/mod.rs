@@ -28,7 +28,7 @@ mod directory;
 mod kept_archives;
 mod messages;
 pub mod mucsub;
-mod removal;
+pub(crate) mod removal;
 pub(crate) mod requests;
 mod room;
 mod service;

@@ -9,7 +9,7 @@ use vesta_management::types::{Account, Done, OneAccount, Prose, parse_xml};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::STORAGE_KEY;
+use super::{STORAGE_KEY, account_page_marker};
 use crate::entity::read_xml;
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
@@ -108,6 +108,22 @@ pub async fn save_profile(call: &CommandContext, account: &BareJid, profile: Pro
 
 /// Writes the profile's fields into the account's vCard, and leaves the vCard's other fields unchanged.
 pub async fn write_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
+    let mut card = vcard_with_profile(call, account, profile).await?;
+    // The marker tells the vCard module that an app has set the contact details, which it then hides from other users.
+    if call.is_back_end_caller() {
+        card.push(vesta_engine::login::app_marker());
+    }
+    call.request(account, SetAsOwner { query: card }).await
+}
+
+/// Like [`write_profile`], for the user's own edit. It does not change the user's name in the rosters of a group.
+pub async fn write_own_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
+    let card = vcard_with_profile(call, account, profile).await?;
+    call.request(account, SetAsOwner { query: card.with_child(account_page_marker()) }).await
+}
+
+/// The account's vCard with the profile's fields.
+async fn vcard_with_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<Element> {
     let Profile { name, nickname, email, phone, organisation, title } = profile;
     let mut card = fetch_vcard(call, account).await?;
     for (field, value) in VCARD_FIELDS.into_iter().zip([name, nickname, email, phone, organisation, title]) {
@@ -115,11 +131,7 @@ pub async fn write_profile(call: &CommandContext, account: &BareJid, profile: Pr
             write_field(&mut card, field, value);
         }
     }
-    // The marker tells the vCard module that an app has set the contact details, which it then hides from other users.
-    if call.is_back_end_caller() {
-        card.push(vesta_engine::login::app_marker());
-    }
-    call.request(account, SetAsOwner { query: card }).await
+    Ok(card)
 }
 
 /// Sets or clears the first occurrence of a field. All occurrences move to the end of the vCard, and keep their order.

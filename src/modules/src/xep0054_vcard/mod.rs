@@ -70,6 +70,8 @@ pub struct VCards {
 pub(crate) struct SavedCard<'a> {
     /// A client's full JID, or the account's bare JID if the server writes for it.
     pub(crate) writer: &'a Jid,
+    /// Whether the user makes the change, in a client or on the account page.
+    pub(crate) is_by_user: bool,
     /// The vCard as its writer has sent it.
     pub(crate) submitted: &'a Element,
     /// The fields that everybody may read.
@@ -123,10 +125,10 @@ impl VCards {
     /// fields that extensions store themselves, and `public` also lacks the fields that only the owner may read.
     async fn set(&self, context: &mut Context<'_>, writer: &Jid, vcard: VCard) -> IqAnswer {
         let mut submitted = vcard.as_element().clone();
-        // An app adds this child to the vCards that it writes. The marker itself is not stored.
-        let marker = vesta_engine::login::app_marker();
-        let removed_marker = submitted.take_child(marker.namespace(), marker.name());
-        let is_from_app = removed_marker.is_some();
+        // An app and the account page each add a marker to the vCards that they write. It is not stored.
+        let is_from_app = take_marker(&mut submitted, &vesta_engine::login::app_marker());
+        let is_from_account_page = take_marker(&mut submitted, &account_page_marker());
+        let is_by_user = is_from_account_page || context.session.is_some();
         let mut card = submitted.clone();
         let is_from_client = writer.is_full();
         if is_from_client {
@@ -141,7 +143,9 @@ impl VCards {
             privacy::redact(context, &context.account.jid, &mut public).await?;
         }
         for extension in &self.extensions {
-            extension.before_save(context, &SavedCard { writer, submitted: &submitted, public: &public }).await?;
+            extension
+                .before_save(context, &SavedCard { writer, is_by_user, submitted: &submitted, public: &public })
+                .await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
@@ -218,6 +222,16 @@ impl IqHandler for VCards {
             None => Err(Condition::ServiceUnavailable.into()),
         }
     }
+}
+
+/// The child of a vCard that says that the user saves it on the account page.
+fn account_page_marker() -> Element {
+    Element::new(vesta_engine::admin_requests::NAMESPACE, "from-account-page")
+}
+
+/// Removes a marker from a vCard, and returns whether it was there.
+fn take_marker(card: &mut Element, marker: &Element) -> bool {
+    card.take_child(marker.namespace(), marker.name()).is_some()
 }
 
 /// The change that stores a vCard, or deletes it if it is empty.

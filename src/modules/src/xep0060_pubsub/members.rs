@@ -80,7 +80,7 @@ impl Transaction<'_> {
         let node = self.node(name)?;
         let before = node.subscription(jid, context.now()).cloned();
         let is_unchanged = match &before {
-            Some(existing) => is_subscribed && !existing.is_pending,
+            Some(existing) => is_subscribed && !existing.is_pending && !existing.is_by_administrator,
             None => !is_subscribed,
         };
         if is_unchanged {
@@ -89,7 +89,11 @@ impl Transaction<'_> {
         if is_subscribed {
             let is_pending = false;
             let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), is_pending));
-            self.save_subscription(context, name, Subscription { is_pending, ..subscription })?;
+            self.save_subscription(
+                context,
+                name,
+                Subscription { is_pending, is_by_administrator: false, ..subscription },
+            )?;
             match self.read_access_for(context, name, jid).await? {
                 Access::Granted => {}
                 Access::Forbidden => {

@@ -81,6 +81,9 @@ pub(super) struct Subscription {
     pub(super) jid: Jid,
     /// Whether the subscription awaits an owner's approval.
     pub(super) is_pending: bool,
+    /// Whether the subscriber got the subscription only as an administrator of all nodes. It then gives no access of its
+    /// own, so it has no effect once the settings no longer list the subscriber.
+    pub(super) is_by_administrator: bool,
     /// The option `pubsub#deliver`.
     pub(super) delivery_enabled: bool,
     /// The option `pubsub#expire`.
@@ -89,7 +92,7 @@ pub(super) struct Subscription {
 
 impl Subscription {
     pub(super) fn new(jid: Jid, is_pending: bool) -> Self {
-        Self { jid, is_pending, delivery_enabled: true, expires_at: None }
+        Self { jid, is_pending, is_by_administrator: false, delivery_enabled: true, expires_at: None }
     }
 
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {
@@ -112,7 +115,9 @@ impl Member {
     /// Builds the stored form of this membership in the named node.
     pub(super) fn to_element(&self, node: &str) -> Element {
         let subscription = |it: &Subscription| {
-            it.to_element("", None).with_optional("muted", (!it.delivery_enabled).then_some("true"))
+            it.to_element("", None)
+                .with_optional("muted", (!it.delivery_enabled).then_some("true"))
+                .with_optional("administrator", it.is_by_administrator.then_some("true"))
         };
         let element = Element::new("", "node").with("name", node).with("affiliation", self.affiliation.name());
         element.with_children(self.subscriptions.iter().map(subscription))
@@ -137,6 +142,7 @@ fn parse_stored_subscription(element: &Element) -> Option<Subscription> {
     Some(Subscription {
         jid: Jid::parse(element.attribute("jid")?).ok()?,
         is_pending: element.attribute("subscription")? == "pending",
+        is_by_administrator: element.attribute("administrator").is_some(),
         delivery_enabled: element.attribute("muted").is_none(),
         expires_at: element.attribute("expiry").and_then(DateTime::parse),
     })
@@ -165,6 +171,12 @@ impl Node {
     /// Whether the bare JID of `jid`, or any of its resources, has an active subscription.
     pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {
         self.members.get(jid.bare_str()).is_some_and(|member| member.subscriptions.iter().any(|it| it.is_active(now)))
+    }
+
+    /// Like `is_subscribed`, but an administrator's own subscription does not count.
+    pub(super) fn has_approved_subscription(&self, jid: &Jid, now: Timestamp) -> bool {
+        let Some(member) = self.members.get(jid.bare_str()) else { return false };
+        member.subscriptions.iter().any(|it| it.is_active(now) && !it.is_by_administrator)
     }
 
     /// The unexpired subscription of exactly this JID. It may be pending.

@@ -102,8 +102,10 @@ impl Transaction<'_> {
         let subscribers =
             subscriptions.filter(|it| it.delivery_enabled && it.is_active(now)).map(|it| it.jid.clone()).collect();
         // Under these access models, a subscriber loses access only through a change of affiliation, which also ends
-        // the subscription.
-        let skips_access_check = matches!(node.options.access_model(), AccessModel::Open | AccessModel::Authorize);
+        // the subscription, or by ceasing to be an administrator.
+        let has_administrator = node.members.values().flat_map(|it| &it.subscriptions).any(|it| it.is_by_administrator);
+        let skips_access_check =
+            !has_administrator && matches!(node.options.access_model(), AccessModel::Open | AccessModel::Authorize);
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let contacts =

@@ -9,9 +9,9 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
-use super::access::{Access, Affiliation};
+use super::access::{Access, Affiliation, read_access};
 use super::errors::{cancel_error, pubsub_error, unsupported};
-use super::node::{Member, Subscription};
+use super::node::{Member, Node, Subscription};
 use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
 use crate::entity::{field, parse_boolean};
 use crate::refusal::Refusal;
@@ -78,6 +78,16 @@ fn own_jid_in_request(request: &Request<'_>) -> Option<Jid> {
 }
 
 impl Transaction<'_> {
+    /// Whether `jid` is an administrator of all nodes whose own affiliation and subscriptions do not admit it to `node`.
+    fn reads_only_as_administrator(&self, node: &Node, jid: &Jid, now: Timestamp) -> bool {
+        if self.profile.is_pep || !self.owns_all_nodes(jid) {
+            return false;
+        }
+        let affiliation = node.members.get(jid.bare_str()).map(|it| it.affiliation).unwrap_or_default();
+        let is_approved = node.has_approved_subscription(jid, now);
+        read_access(affiliation, node.options.access_model(), is_approved) != Access::Granted
+    }
+
     /// §6.1: subscribes the requester, or records a pending subscription and asks the owners to approve it.
     pub(super) async fn subscribe(
         &mut self,
@@ -95,16 +105,15 @@ impl Transaction<'_> {
         if !node.options.is_enabled("subscribe") {
             return Err(unsupported("subscribe"));
         }
-        let is_already_pending = is_pending && before.is_some();
+        let is_already_pending = is_pending && before.is_some_and(|it| it.is_pending);
         // A retransmitted request may find the subscription that its own first attempt has stored.
         if is_already_pending && !request.is_retransmitted {
             return Err(pubsub_error(Condition::NotAuthorized, "pending-subscription"));
         }
         let becomes_active = !is_pending && before.is_none_or(|it| it.is_pending);
-        let subscription = match before {
-            Some(existing) => Subscription { is_pending, ..existing.clone() },
-            None => Subscription::new(jid.clone(), is_pending),
-        };
+        let is_by_administrator = self.reads_only_as_administrator(node, &jid, context.now());
+        let existing = before.cloned().unwrap_or_else(|| Subscription::new(jid.clone(), is_pending));
+        let subscription = Subscription { is_pending, is_by_administrator, ..existing };
         let subscription = with_options(subscription, request.pubsub.child(ns::PUBSUB, "options"))?;
         let result = subscription.to_element(ns::PUBSUB, Some(name));
         self.save_subscription(context, name, subscription)?;

@@ -355,7 +355,7 @@ impl<'p> Transaction<'p> {
         }
         let qualifies = |jid: &Jid| match model {
             AccessModel::Presence | AccessModel::Roster => rosters.iter().any(|roster| is_contact(roster, jid)),
-            AccessModel::Authorize => node.is_subscribed(jid, now),
+            AccessModel::Authorize => node.has_approved_subscription(jid, now),
             AccessModel::Open | AccessModel::Whitelist => false,
         };
         Ok(jids.iter().map(|jid| access::read_access(self.affiliation(node, jid), model, qualifies(jid))).collect())

@@ -132,7 +132,8 @@ impl VCardTempLink {
         self.redact(context, &mut public).await?;
         let writer = context.account.jid.clone().into();
         for observer in &self.observers {
-            observer.before_save(context, &SavedCard { writer: &writer, submitted: &card, public: &public }).await?;
+            let saved = SavedCard { writer: &writer, is_by_user: true, submitted: &card, public: &public };
+            observer.before_save(context, &saved).await?;
         }
         Ok(context.write(vec![vcard_temp::storage_change(&card)]).await?)
     }

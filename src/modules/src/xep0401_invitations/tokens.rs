@@ -123,6 +123,13 @@ async fn load(
 }
 
 impl Invitations {
+    /// Whether an invitation can register an account. A user's can only while that user could create it again.
+    fn still_allows_account(&self, terms: &Terms) -> bool {
+        let Some(creator) = &terms.creator else { return terms.allows_account };
+        let may_any_user = self.config.accounts == Accounts::Users && !terms.links_to_registration;
+        terms.allows_account && (may_any_user || self.is_administrator(creator.as_str()))
+    }
+
     /// Stores a new invitation unless the configuration or a limit forbids it. It expires at `not_after` (Unix
     /// milliseconds) at the latest. The unusable invitations that the check of the limits has read are deleted.
     async fn create(&self, context: &mut Context<'_>, terms: Terms, not_after: u64) -> Result<Creation, StoreError> {
@@ -164,7 +171,7 @@ impl Invitations {
 }
 
 /// Applies a request to one invitation. Fails with `item-not-found` if the invitation does not allow the request.
-async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswer {
+async fn use_invitation(module: &Invitations, context: &Context<'_>, request: TokenRequest) -> IqAnswer {
     use TokenRequest::{Accept, Check, Claim, Release, Revoke, Show};
     let (Show { id } | Check { id } | Claim { id, .. } | Release { id, .. } | Revoke { id } | Accept { id, .. }) =
         &request;
@@ -175,13 +182,14 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
     if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), terms).await? {
         return Err(Condition::ItemNotFound.into());
     }
+    let allows_account = module.still_allows_account(terms);
     // The user name must equal the one that the invitation fixes, and the one that has claimed it, if there are any.
-    let registers = |name| terms.allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
+    let registers = |name| allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
     // After a claim, only the account that was registered with the invitation may accept it.
     let is_claimant = |by: &BareJid| claimed.is_none_or(|it| by.as_str() == format!("{it}@{}", context.host.domain));
     let change = match &request {
         Show { .. } if claimed.is_none() => return Ok(Some(invitation.encode())),
-        Check { .. } if terms.allows_account && claimed.is_none() => return Ok(Some(invitation.encode())),
+        Check { .. } if allows_account && claimed.is_none() => return Ok(Some(invitation.encode())),
         Accept { creator, by, .. } if terms.contact() == Some(creator) && is_claimant(by) => {
             removal_change(&invitation)
         }
@@ -260,7 +268,10 @@ impl Service for Invitations {
                 delete_invitations_of(context, &creator).await?;
                 Ok(None)
             }
-            None => use_invitation(context, TokenRequest::decode(is_set, &request).ok_or(Condition::BadRequest)?).await,
+            None => {
+                use_invitation(self, context, TokenRequest::decode(is_set, &request).ok_or(Condition::BadRequest)?)
+                    .await
+            }
         }
     }
 

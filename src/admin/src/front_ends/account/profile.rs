@@ -2,8 +2,9 @@
 
 use serde_json::json;
 use vesta_identity::{ldap, oidc};
-use vesta_modules::xep0054_vcard::commands::{Profile, write_profile};
+use vesta_modules::xep0054_vcard::commands::{Profile, write_own_profile, write_profile};
 use vesta_modules::xep0054_vcard::photo::{self, Photo};
+use vesta_wire::levels;
 use vesta_xmpp::sasl::decode_base64;
 
 use super::error::{PageError, PageResult};
@@ -115,7 +116,11 @@ pub(super) async fn save(visit: &Visit, user: &User) -> PageResult {
     if changed.is_empty() {
         return Ok(redirect_with_notice(PROFILE_PAGE, "unchanged"));
     }
-    write_profile(&call, &user.account, profile).await?;
+    if visit.admin.router.feature_level() >= levels::OWN_PROFILE_EDITS {
+        write_own_profile(&call, &user.account, profile).await?;
+    } else {
+        write_profile(&call, &user.account, profile).await?;
+    }
     user.record_change(visit, "user.set-profile", &changed).await;
     Ok(redirect_with_notice(PROFILE_PAGE, "profile"))
 }

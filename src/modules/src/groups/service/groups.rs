@@ -10,7 +10,7 @@ use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, StanzaError};
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
 use super::{bookmarks, names};
 use crate::entity::{hash_name, payload_of, values_by_account};
@@ -26,6 +26,7 @@ use crate::groups::stored::{
 use crate::groups::{Groups, UNSHARED_MEMBERS_MAX};
 use crate::refusal::require_upgraded_routers;
 use crate::refusal::respond;
+use crate::xep0045_muc::removal::keep_bans_of_group;
 
 #[async_trait]
 impl Service for Groups {
@@ -60,6 +61,9 @@ impl Service for Groups {
         }
         // The groups that have the account as a member, and the bookmarks entity if a bookmark names the account.
         let mut holders = values_by_account(context, domain, &member_key(account)).await?;
+        for (group, _) in &holders {
+            keep_bans(context, group).await?;
+        }
         holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
         for (holder, _) in holders {
             context.ask_shard(&holder, Request::Remove([account.clone()].into())).await?;
@@ -264,6 +268,16 @@ impl Groups {
         }
         Ok(())
     }
+}
+
+/// Keeps a removed account from shedding the bans of one of its groups. A group of all accounts needs nothing, because
+/// the name's next owner becomes a member.
+async fn keep_bans(context: &Context<'_>, group: &BareJid) -> Result<(), AccountError> {
+    let has_all_accounts = context.store().data(group, ALL_ACCOUNTS_KEY).await?.is_some();
+    if !has_all_accounts && let Some(header) = Header::read(context.store(), group).await? {
+        keep_bans_of_group(context, group, &header.name).await?;
+    }
+    Ok(())
 }
 
 /// Checks that the label is valid, and that all routers know the kind of sharing.

@@ -42,12 +42,15 @@ async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreE
 #[async_trait]
 impl VCardExtension for Groups {
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
-        let is_users_own_change = context.session.is_some();
-        if is_users_own_change || !context.all_routers_support(ClusterFeature::MemberNames) {
+        if saved.is_by_user || !context.all_routers_support(ClusterFeature::MemberNames) {
             return Ok(());
         }
         let member = Jid::from(context.account.jid.clone());
         let name = full_name(saved.public);
+        // An edit of another field saves the whole vCard, with the name that the user may have chosen.
+        if name == read_name(context, &member).await? {
+            return Ok(());
+        }
         let own_groups = self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await?;
         for header in own_groups {
             let Some(group) = group_address(&context.host.domain, Some(&header.name)) else { continue };

@@ -245,13 +245,18 @@ impl Room {
         }
     }
 
-    /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays. The
-    /// room may be left without an owner.
+    /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays, and a
+    /// group's ban becomes a personal one, because the account leaves its groups. The room may be left without an owner.
     pub(crate) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);
         // The account is gone, so the room keeps no messages for it.
         effects.ended_subscriptions.clear();
+        let is_banned_by_group = self.personal_affiliation(account.as_str()) == Affiliation::None
+            && self.groups.affiliation(account) == Affiliation::Outcast;
+        if is_banned_by_group && self.affiliates.len() < AFFILIATIONS_MAX {
+            self.set_affiliation(account, Affiliation::Outcast, None, &PresenceUpdate::default(), &mut effects);
+        }
         if let Some(affiliate) = self.affiliates.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
             affiliate.hats.clear();
             self.set_affiliation(account, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);

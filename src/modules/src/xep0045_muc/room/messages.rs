@@ -113,6 +113,7 @@ impl Room {
             jid,
             role: initial_role(self.affiliation(user), &self.config),
             group_affiliation: self.groups.affiliation(user),
+            is_service_administrator: self.is_administrator(user),
             is_presence_broadcast: false,
             sessions: Vec::new(),
         })

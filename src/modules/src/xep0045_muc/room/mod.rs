@@ -13,6 +13,7 @@
 //! | `invitations` | invitations and voice requests (§7.8, §7.13) |
 //! | `affiliations` | roles and affiliations (§8, §9, §10.3 to §10.8) |
 //! | `groups` | affiliations through groups |
+//! | `administrators` | changes to the list of the administrators of all rooms |
 //! | `versions` | versioning of the affiliation list |
 //! | `registration` | registration, which grants membership and reserves a nick (§7.10, §9.9) |
 //! | `subscriber_list`, `subscribers` | users who take part without joining (MUC/Sub), and the rules for them |
@@ -22,6 +23,7 @@
 //! | `authors` | how an erasure finds the room |
 //! | `records` | how the state is stored |
 
+mod administrators;
 mod affiliations;
 pub(super) mod authors;
 mod avatar;
@@ -162,6 +164,8 @@ pub(crate) struct Occupant {
     pub(super) role: Role,
     /// The affiliation that the room's groups gave the account when they were last applied.
     group_affiliation: Affiliation,
+    /// Whether the account was an administrator of all rooms at the last review.
+    is_service_administrator: bool,
     /// The occupant id, which is stable across nick changes (XEP-0421).
     id: String,
     /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.

@@ -149,6 +149,7 @@ impl Room {
             jid: session.to_bare(),
             role,
             group_affiliation: self.groups.affiliation(session),
+            is_service_administrator: self.is_administrator(session),
             is_presence_broadcast,
             sessions: Vec::new(),
         });

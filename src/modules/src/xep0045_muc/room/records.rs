@@ -267,6 +267,7 @@ impl Room {
             jid,
             role: Role::from_name(stored.attribute("role")?)?,
             group_affiliation: stored.attribute("by-group").and_then(Affiliation::from_name).unwrap_or_default(),
+            is_service_administrator: stored.attribute("administrator").is_some(),
             is_presence_broadcast: stored.attribute("unheard").is_none(),
             sessions,
         })
@@ -339,6 +340,7 @@ impl Occupant {
             .with_optional("account-id", has_own_account_id.then_some(self.account_id.as_str()))
             .with_optional("unheard", (!self.is_presence_broadcast).then_some("true"))
             .with_optional("by-group", by_group)
+            .with_optional("administrator", self.is_service_administrator.then_some("true"))
     }
 
     /// The change that removes this occupant from the shard's replicated state.

@@ -126,6 +126,7 @@ impl Room {
             jid: user.to_bare(),
             role: subscription.role(&self.config),
             group_affiliation: self.groups.affiliation(user),
+            is_service_administrator: self.is_administrator(user),
             id: subscription.occupant_id.clone(),
             account_id: subscription.account_id_or(&user.to_bare()),
             is_presence_broadcast: false,

@@ -25,8 +25,9 @@ impl MucService {
             }
         }
         let mut effects = room.apply_groups(current);
-        // A review also removes the users whom the host's address policies no longer admit.
+        // A review also removes former administrators, and the users whom the host's address policies no longer admit.
         if room.subscribers.needs_review {
+            effects = effects.merge(room.review_administrators());
             effects = effects.merge(room.remove_unless(|user| context.hooks.admits(user)));
         }
         mucsub::requests::review(context, room, &mut effects).await?;
