@@ -90,6 +90,7 @@ fn builtin_registry() -> Registry {
         configuration::secrets::register,
         connections::federation::register,
         configuration::domains::register,
+        configuration::tenants::register,
         configuration::domain_status::register,
         configuration::certificates::register,
         configuration::checklist::register,

@@ -36,7 +36,7 @@ impl Admin {
 
     pub(crate) fn offers_email_reset(&self, host: &str) -> bool {
         let has_mail_server = self.configuration.account_pages().smtp.is_some();
-        if !has_mail_server || !self.stores_passwords(host) {
+        if !has_mail_server || !self.stores_passwords(host) || self.is_suspended(host) {
             return false;
         }
         let policy = self.configuration.account_policy(host);

@@ -1,4 +1,5 @@
-//! Runs the modules' periodic jobs, for the virtual hosts whose shards this router leads.
+//! Runs the modules' periodic jobs, for the virtual hosts whose shards this router leads. They pause while a host
+//! is suspended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
         schedule.wait(job.interval.max(JOB_INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
-            if is_enabled && admin.router.leads_shard_of(&host) {
+            if is_enabled && !admin.is_suspended(host.as_str()) && admin.router.leads_shard_of(&host) {
                 run_for_host(&admin, job, &host).await;
             }
         }

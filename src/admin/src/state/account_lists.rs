@@ -1,5 +1,6 @@
 //! Finds and replaces an account in the lists of settings and filter rules.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use serde_json::Value;
@@ -57,10 +58,17 @@ pub(crate) fn is_permissive(rule: &Rule) -> bool {
     matches!(rule.action, Action::Allow | Action::AutoAccept)
 }
 
+/// The fields in which a rule grants or sends something, with their lists.
+fn granting_lists(rule: &Rule) -> Vec<(&'static str, &Vec<String>)> {
+    let mut fields = vec![("notify", &rule.notify), ("senders", &rule.senders), ("recipients", &rule.recipients)];
+    fields.retain(|(field, _)| *field == "notify" || is_permissive(rule));
+    fields
+}
+
 /// The fields in which a rule grants or sends something to the account, with their lists.
 pub(crate) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'static str, &'a Vec<String>)> {
-    let mut fields = vec![("notify", &rule.notify), ("senders", &rule.senders), ("recipients", &rule.recipients)];
-    fields.retain(|(field, list)| (*field == "notify" || is_permissive(rule)) && contains(list, account));
+    let mut fields = granting_lists(rule);
+    fields.retain(|(_, list)| contains(list, account));
     fields
 }
 
@@ -72,45 +80,71 @@ pub(crate) fn stored_items(value: &str) -> Vec<String> {
 
 /// The value of a settings row with `new`, or nobody, in place of `old`. `None` if the row stays as it is.
 pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Result<Option<String>> {
+    let edit = |list: &[String]| replace(list, old, new);
+    let moves_block = entry.key == BLOCKED_KEY && new.is_some();
+    if moves_block { Ok(edit_list(entry, edit)) } else { edit_grants(entry, edit) }
+}
+
+/// The value of a settings row that grants nothing to these domains, their accounts or their groups. `None` if the row
+/// stays as it is.
+pub(crate) fn without_domains(entry: &Entry, domains: &BTreeSet<String>) -> Result<Option<String>> {
+    let is_in_domains = |item: &str| domain_of(item).is_some_and(|domain| domains.contains(domain.as_str()));
+    edit_grants(entry, |list| list.iter().filter(|item| !is_in_domains(item)).cloned().collect())
+}
+
+/// The domain of an address, of `*.DOMAIN` or of `group:NAME@DOMAIN`.
+fn domain_of(item: &str) -> Option<BareJid> {
+    let address = address_of(item);
+    let domain = address.rsplit_once('@').map_or(address, |(_, domain)| domain);
+    BareJid::parse(domain.trim_start_matches("*.")).ok()
+}
+
+/// Applies `edit` to each list in a settings row that grants or sends something. `None` if that changes nothing.
+fn edit_grants(entry: &Entry, edit: impl Fn(&[String]) -> Vec<String>) -> Result<Option<String>> {
     if entry.key == "rules" {
-        return rewrite_rule(&entry.value, old, new).map_err(|cause| {
+        return edit_rule(&entry.value, edit).map_err(|cause| {
             invalid!("stored-rule-corrupt", "{scope} is corrupt: {cause}", cause, scope = entry.scope)
         });
     }
-    let moves_block = entry.key == BLOCKED_KEY && new.is_some();
-    if !moves_block && !GRANTING_KEYS.contains(&entry.key) {
+    if !GRANTING_KEYS.contains(&entry.key) {
         return Ok(None);
     }
+    Ok(edit_list(entry, edit))
+}
+
+/// Like `edit_grants`, for a row that holds one list.
+fn edit_list(entry: &Entry, edit: impl Fn(&[String]) -> Vec<String>) -> Option<String> {
     let list = stored_items(&entry.value);
-    let mut updated = replace(&list, old, new);
+    let mut updated = edit(&list);
+    if updated == list {
+        return None;
+    }
     if updated.is_empty() && entry.key == ALLOWED_KEY {
         updated.push(NOBODY.into());
     }
-    if !contains(&list, old) {
-        return Ok(None);
-    }
     // The final line break keeps a single name with a comma from being read as two.
-    Ok(Some(updated.into_iter().map(|item| item + "\n").collect()))
+    Some(updated.into_iter().map(|item| item + "\n").collect())
 }
 
-/// Like `rewrite`, for a row that holds a filter rule as JSON. The JSON object is edited in place, so that the rule's
-/// other fields stay as they were written.
-fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
+/// Like `edit_grants`, for a row that holds a filter rule as JSON. The JSON object is edited in place, so that the
+/// rule's other fields stay as they were written.
+fn edit_rule(text: &str, edit: impl Fn(&[String]) -> Vec<String>) -> serde_json::Result<Option<String>> {
     let rule: Rule = serde_json::from_str(text)?;
     let mut stored: serde_json::Map<String, Value> = serde_json::from_str(text)?;
-    let fields = granting_fields(&rule, old);
-    if fields.is_empty() {
-        return Ok(None);
-    }
-    for (field, list) in fields {
-        let list = replace(list, old, new);
+    let mut has_changed = false;
+    for (field, list) in granting_lists(&rule) {
+        let updated = edit(list);
+        if updated == *list {
+            continue;
+        }
         // Without senders or recipients, the rule would apply to everyone.
-        if list.is_empty() && field != "notify" {
+        if updated.is_empty() && field != "notify" {
             stored.insert("enabled".into(), false.into());
         }
-        stored.insert(field.into(), list.into());
+        stored.insert(field.into(), updated.into());
+        has_changed = true;
     }
-    Ok(Some(Value::Object(stored).to_string()))
+    Ok(has_changed.then(|| Value::Object(stored).to_string()))
 }
 
 #[cfg(test)]

@@ -11,6 +11,10 @@ pub use vesta_storage::secrets::is_secret_setting;
 
 /// The key of a settings row that adds a virtual host. The row's `scope` is the host's domain.
 pub const HOST_KEY: &str = "host";
+/// The key of a settings row that suspends the virtual host in its `scope`.
+pub(crate) const SUSPENDED_KEY: &str = "suspended";
+/// The key of a settings row that marks the virtual host in its `scope` for deletion, which also suspends it.
+pub(crate) const DELETING_KEY: &str = "deleting";
 /// The key of a settings row that bans an IP address. The row's `scope` is the address, and its value is the end of the
 /// ban, in milliseconds since 1970.
 pub const BAN_KEY: &str = "ban";
@@ -47,6 +51,11 @@ impl Entry {
     pub async fn read_all(store: &vesta_storage::SqlStore) -> std::result::Result<Vec<Self>, vesta_engine::StoreError> {
         let entry = |StoredSetting { scope, key, value, changed_at }| Self { scope, key, value, changed_at };
         Ok(store.settings().await?.into_iter().map(entry).collect())
+    }
+
+    /// Whether the row suspends the virtual host in its `scope`.
+    pub fn suspends_host(&self) -> bool {
+        self.key == SUSPENDED_KEY || self.key == DELETING_KEY
     }
 
     /// Returns the settings row as it is sent to connection managers, or `None` if it is not sent. Managers get no

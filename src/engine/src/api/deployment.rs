@@ -1,6 +1,6 @@
 //! The configuration shared by all of the engine's handlers: the virtual hosts with their hooks, services and routes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use vesta_xmpp::hash::HashMap;
@@ -21,6 +21,8 @@ pub(crate) struct Deployment {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
     pub(crate) hooks_by_host: HashMap<String, Hooks>,
+    /// The virtual hosts that are [suspended](super::suspension).
+    pub(crate) suspended_hosts: BTreeSet<String>,
     /// The services of all virtual hosts, by domain.
     pub(crate) services: BTreeMap<String, HostedService>,
     /// The deployment secret from which salts for unknown accounts are derived. Set on first read.
@@ -51,6 +53,7 @@ impl Deployment {
         Self {
             settings,
             limits: Limits::default(),
+            suspended_hosts: BTreeSet::new(),
             hooks_by_host,
             services,
             routes: Arc::new(routes),

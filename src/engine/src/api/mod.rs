@@ -38,6 +38,7 @@ mod messaging;
 pub mod module;
 pub mod service;
 mod stored_keys;
+pub(crate) mod suspension;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timers;

@@ -21,6 +21,7 @@ use crate::api::hooks::{
 use crate::api::http;
 use crate::api::module::Module;
 use crate::api::service::HostedService;
+use crate::api::suspension::suspended_error;
 use crate::api::timers;
 use crate::data::access::{AccessDenial, AccountAccess, CredentialGeneration};
 use crate::data::host::{DomainCollision, DomainKind, Host, RouteTable};
@@ -63,6 +64,17 @@ impl Engine {
     #[must_use]
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { deployment: Deployment { limits, ..self.deployment } }
+    }
+
+    /// Suspends these virtual hosts: they refuse logins and new stanzas. The caller ends their sessions.
+    #[must_use]
+    pub fn with_suspended_hosts(self, suspended_hosts: BTreeSet<String>) -> Self {
+        Self { deployment: Deployment { suspended_hosts, ..self.deployment } }
+    }
+
+    /// The virtual hosts that are suspended.
+    pub fn suspended_hosts(&self) -> &BTreeSet<String> {
+        &self.deployment.suspended_hosts
     }
 
     /// The engine's size limits.
@@ -287,7 +299,9 @@ impl Engine {
 
     /// Shows a [feed message](crate::feed) to the modules that watch a subscriber's account.
     pub async fn notify_feed_watchers(&self, account: &mut Account, stanza: &Envelope, ports: &dyn Ports) {
-        if let Some(mut context) = self.context_without_session(account, ports) {
+        if let Some(mut context) = self.context_without_session(account, ports)
+            && !context.is_suspended()
+        {
             routing::feed::notify_watchers(&mut context, stanza).await;
         }
     }
@@ -593,6 +607,9 @@ async fn answer_before_authentication(
     if let Some(hosted_service) = hosted_service {
         let Ok(Some(request)) = stanza.payload_element() else { return Err(Condition::BadRequest.into()) };
         return hosted_service.service.call(context, &request).await;
+    }
+    if context.is_suspended() {
+        return Err(suspended_error());
     }
     if http::is_request(stanza) {
         return http::respond(context, stanza).await;

@@ -135,6 +135,8 @@ impl Service for Upload {
         // The service's own address handles the requests that concern no single owner. An owner's entity has the rest.
         let is_at_service = is_service_itself(&context.account.jid);
         match Request::decode(is_set, request) {
+            // Every upload and download begins with this request.
+            Some(Request::Resolve { .. }) if context.is_suspended() => Err(Condition::ServiceUnavailable.into()),
             Some(Request::Resolve { token, signature }) if is_at_service => {
                 let verified = self.signer(context).await?.verify(&token, signature.as_deref());
                 let FileId { owner_id, id } = verified.ok_or(Condition::ItemNotFound)?;

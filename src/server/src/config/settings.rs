@@ -81,6 +81,9 @@ pub struct Settings {
     /// The keys that the file and the environment set.
     #[serde(skip)]
     pub explicit: ExplicitKeys,
+    /// The hosts that an administrator has suspended at run time.
+    #[serde(skip)]
+    pub suspended_hosts: std::collections::BTreeSet<String>,
 }
 
 impl Default for Settings {
@@ -115,6 +118,7 @@ impl Default for Settings {
             bridges: Default::default(),
             extensions: Default::default(),
             explicit: ExplicitKeys::default(),
+            suspended_hosts: Default::default(),
         }
     }
 }

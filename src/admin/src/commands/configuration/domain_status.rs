@@ -10,12 +10,13 @@ use crate::command_registry::{Call, Registry};
 use crate::error::Result;
 use crate::services::domains::certificate_status::{AcmeState, Status};
 use crate::services::domains::dns::Record;
+use crate::services::domains::suspension::HostState;
 use crate::state::certificates::UPLOAD_KEY;
 use crate::state::settings::{HOST_KEY, Source};
 use crate::types::{Domain, Listing, OneDomain, Page, Time};
 
 pub(crate) fn register(registry: &mut Registry) {
-    let text = "Domain status. Lists the hosted domains with the state of their certificates.";
+    let text = "Domain status. Lists the hosted domains with their certificates, suspension and isolation.";
     registry.define("domain.status", "GET /domain-status", Viewer, text, list_statuses);
     let text = "Check DNS. Looks up the records that clients and other servers need, and shows the ones to add.";
     registry.define("domain.dns", "GET /dns/{domain}", Viewer, text, check_dns);
@@ -42,6 +43,9 @@ struct HostStatus {
     uploaded: bool,
     /// Whether the server exchanges stanzas with other servers.
     federation: bool,
+    state: HostState,
+    /// Whether its users and services can reach only each other.
+    isolated: bool,
 }
 
 async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearch) -> Result<Page<HostStatus>> {
@@ -64,6 +68,8 @@ async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearc
             acme: certificate.map(|it| it.acme),
             uploaded: rows.contains(&(name.as_str(), UPLOAD_KEY)),
             federation,
+            state: call.host_state(name),
+            isolated: super::tenants::is_isolated(&call, name),
         }
     });
     listing.searched_page(statuses, |it| it.name.clone())

@@ -6,10 +6,14 @@ use vesta_engine::Store;
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::BareJid;
 
+use super::tenants;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Effect, Registry};
 use crate::commands::common::{domain_or_empty, require_all_domains};
 use crate::error::{Error, ErrorKind, Result, no_domain};
+use crate::services::domains::deletion::{self, Progress};
+use crate::services::domains::stored_data;
+use crate::services::domains::suspension::HostState;
 use crate::services::settings::with_changes;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
 use crate::state::settings::{HOST_KEY, Setting, Source};
@@ -21,7 +25,8 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.define("domain.add", "POST /domains", Administrator, text, add_host);
     let text = "Domain. Shows one hosted domain and where it is configured.";
     registry.define("domain.get", "GET /domains/{name}", Viewer, text, get_host);
-    let text = "Remove domain. It must have no accounts and no rooms.";
+    let text =
+        "Remove domain. It must have no accounts and no rooms. Its nodes, groups, files and settings are deleted.";
     registry.define("domain.remove", "DELETE /domains/{name}", Administrator, text, remove_host);
     let text = "Settings. A key in the configuration file takes precedence.";
     registry.define("setting.list", "GET /settings", Viewer, text, list_settings);
@@ -42,13 +47,24 @@ pub(crate) fn register(registry: &mut Registry) {
 struct Host {
     name: String,
     source: Source,
+    #[schemars(extend("x-column" = false))]
+    state: HostState,
+    /// Whether its users and services can reach only each other.
+    #[schemars(extend("x-column" = false))]
+    isolated: bool,
+}
+
+impl Host {
+    fn new(call: &Call, name: String, source: Source) -> Self {
+        Self { state: call.host_state(&name), isolated: tenants::is_isolated(call, &name), name, source }
+    }
 }
 
 async fn host_rows(call: &Call) -> Result<Vec<Host>> {
     let entries = call.load_setting_entries().await?;
     let host = |name: String| {
         let is_added = entries.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name);
-        Host { name, source: if is_added { Source::Database } else { Source::File } }
+        Host::new(call, name, if is_added { Source::Database } else { Source::File })
     };
     Ok(call.hosts().into_iter().map(host).collect())
 }
@@ -63,19 +79,36 @@ async fn get_host(call: Call, OneHost { name }: OneHost) -> Result<Host> {
 
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
 #[derive(Deserialize, JsonSchema)]
-struct OneHost {
+pub(super) struct OneHost {
     /// The name of the hosted domain.
-    name: Domain,
+    pub(super) name: Domain,
 }
 
-async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
+#[derive(Deserialize, JsonSchema)]
+struct NewHost {
+    /// The name of the hosted domain.
+    name: Domain,
+    /// Takes over the data that is stored for this name, as after an import or a move from the configuration file.
+    #[serde(default)]
+    keep_data: bool,
+}
+
+async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(failure!(Conflict, "domain-exists", "{name} is served already, by {host}", name, host).at("name"));
     }
     // A host is added by storing a row with `HOST_KEY` and an empty value.
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
+    if !keep_data {
+        if stored_data::exists(&call, name.as_str()).await? {
+            let remedy = "delete it with `vesta ctl domain delete`, or take it over with --keep-data";
+            return Err(failure!(Conflict, "domain-has-data", "{name} has stored data; {remedy}", name).at("name"));
+        }
+        // An earlier release has kept the statistics and audit entries of a removed domain.
+        deletion::delete_records(&call, name.as_str()).await?;
+    }
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
-    let host = Host { name: name.to_string(), source: Source::Database };
+    let host = Host::new(&call, name.to_string(), Source::Database);
     Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
 }
 
@@ -118,15 +151,27 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
     Ok(())
 }
 
-async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
-    call.require_host(name.as_str())?;
-    let is_in_database =
-        call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str());
-    if !is_in_database {
+/// Fails for a host of the configuration file, which the server cannot edit.
+pub(super) fn require_not_in_file(call: &Call, name: &str) -> Result<()> {
+    let no_entries = [];
+    let file_owners = call.configuration.data_owners(&no_entries).map_err(|cause| ErrorKind::Invalid.because(cause))?;
+    if file_owners.get(name).is_some_and(|owner| owner == name) {
         return Err(failure!(Conflict, "domain-in-file", "{name} is in the configuration file; remove it there", name));
     }
-    let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
-    for domain in [name.to_string()].into_iter().chain(room_services) {
+    Ok(())
+}
+
+/// Fails if the host has an account or a room, even in a service that is disabled or was removed from its settings.
+async fn require_unused(call: &Call, name: &str) -> Result<()> {
+    let server = call.admin.unrestricted_module_call();
+    let room_services = rooms::claimed_domains(&call.router.engine(), name);
+    for domain in stored_data::domains_of(call, name).await? {
+        let Ok(address) = BareJid::parse(&domain) else { continue };
+        let is_checked =
+            domain == name || room_services.contains(&domain) || rooms::room_count(&server, &address).await? > 0;
+        if !is_checked {
+            continue;
+        }
         // A room service's own record holds only its defaults, and does not count. Two records suffice to find another.
         let records = call.store.accounts(domain.as_str(), None, 2).await?;
         if let Some(example) = records.iter().map(|record| &record.account).find(|it| it.as_str() != domain) {
@@ -135,14 +180,22 @@ async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
             return Err(ErrorKind::Conflict.because(cause));
         }
     }
-    check_data_ownership(&call, name.as_str(), &[(HOST_KEY, None)]).await?;
+    Ok(())
+}
+
+async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+    call.require_host(name.as_str())?;
+    require_not_in_file(&call, name.as_str())?;
+    require_unused(&call, name.as_str()).await?;
+    // The deletion would remove the defaults too, but only once all routers are upgraded.
     let server = call.admin.unrestricted_module_call();
     for service in rooms::services(&server, name.as_str())? {
         rooms::remove_defaults(&server, &service).await?;
     }
-    call.store.remove_host(name.as_str()).await?;
-    call.refresh_settings().await?;
-    done!("domain-removed", "Removed {name}.", name)
+    match tenants::run_deletion(&call, &name).await? {
+        Progress::Complete => done!("domain-removed", "Removed {name}.", name),
+        Progress::Unfinished => tenants::deletion_continues(&name),
+    }
 }
 
 pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
@@ -204,7 +257,7 @@ fn list_items(list: &str) -> impl Iterator<Item = &str> {
 /// Fails unless the caller may give the setting this value, or reset it if `value` is `None`.
 pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option<&str>) -> Result<()> {
     let key = setting.key.as_str();
-    if key.starts_with("authentication.") {
+    if key.starts_with("authentication.") || key.starts_with(tenants::ISOLATION_PREFIX) {
         require_all_domains(call)?;
     }
     let new_text = value.unwrap_or_default();

@@ -9,3 +9,4 @@ pub(crate) mod property_secrets;
 pub(crate) mod room_services;
 pub(crate) mod secrets;
 pub(crate) mod setting_topics;
+pub(crate) mod tenants;

@@ -44,6 +44,9 @@ async fn diagnose(call: Call, OneAccount { account }: OneAccount) -> Result<Page
         return Err(not_found!("registration-pending", "the registration of {account} waits for approval", account));
     }
     let (access, policy) = load_account(&call, &account).await?;
+    if call.is_suspended(account.domain()) {
+        return Ok(Page::from_iter([Finding::domain_suspended()]));
+    }
     let history = history::read(&call, &account).await?;
     let directory_answer = ask_directory(&account, &access, &policy).await;
     let evidence = Evidence {

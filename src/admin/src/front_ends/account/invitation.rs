@@ -33,6 +33,7 @@ fn platform(user_agent: &str) -> Option<&'static str> {
 
 /// The invitation whose token is in the page's URL.
 async fn find(visit: &Visit) -> PageResult<OpenInvitation> {
+    visit.admin.require_not_suspended(&visit.domain)?;
     let found = landing::find(&visit.admin.unrestricted_module_call(), &visit.domain, visit.query("token")).await?;
     found.ok_or(UNUSABLE_INVITATION)
 }

@@ -150,6 +150,7 @@ impl Admin {
         lookup: Option<&DirectoryLookup>,
     ) -> Result<CredentialGeneration> {
         let account = &identity.account;
+        self.require_not_suspended(account.domain())?;
         if self.store.is_locked(account).await? {
             return Err(failure!(Forbidden, "login-account-locked", "{account} is locked", account));
         }

@@ -116,6 +116,9 @@ impl Admin {
         if is_back_end && front_end != "rest" {
             return Err(failure!(Forbidden, "token-only-for-rest", "a back-end token is valid only for /api/v1"));
         }
+        if let Some(domain) = &grant.domain {
+            self.require_not_suspended(domain)?;
+        }
         let mut credential_generation = None;
         if let Some(account) = &token.account {
             let still_has_role = self.grant_of(account).await?.is_some_and(|own| own.covers(&grant));

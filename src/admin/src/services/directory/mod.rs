@@ -58,7 +58,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         let mut due = Vec::new();
         let has_joined_cluster = admin.router.feature_level() > 0;
         let hosts = if has_joined_cluster { admin.hosts_with_provider(ldap::PROVIDER_NAME) } else { Vec::new() };
-        for host in hosts {
+        for host in hosts.into_iter().filter(|host| !admin.is_suspended(host)) {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
             let attempt_interval_ms = interval.as_millis() as u64 / LEASE_ATTEMPTS_PER_INTERVAL;

@@ -40,6 +40,7 @@ enum Severity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Cause {
+    DomainSuspended,
     Locked,
     Disabled,
     ProviderRemoved,
@@ -116,6 +117,10 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
+    pub(crate) fn domain_suspended() -> Self {
+        Self::new(Severity::Blocking, Cause::DomainSuspended, None)
+    }
+
     fn new(severity: Severity, cause: Cause, login: Option<&Login>) -> Self {
         let id = format!("login-finding-{}", text_of(&json!(cause)));
         let explanation = Language::ENGLISH.text(&id, &Default::default());

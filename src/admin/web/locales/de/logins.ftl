@@ -50,6 +50,8 @@ login-result =
 
 ## The command user.diagnose also returns the English texts.
 
+login-finding-domain-suspended = Die Domain ist gesperrt.
+    .remedy = Ein Administrator aller Domains kann sie entsperren.
 login-finding-locked = Das Konto ist gesperrt.
     .remedy = Entsperren Sie es. Bis dahin meldet die App möglicherweise ein falsches Passwort.
 login-finding-disabled = Der Anmeldeanbieter hat diese Person deaktiviert oder führt sie nicht mehr.

@@ -48,6 +48,8 @@ login-result =
 
 ## The command user.diagnose also returns the English texts.
 
+login-finding-domain-suspended = The domain is suspended.
+    .remedy = An administrator of all domains can resume it.
 login-finding-locked = The account is locked.
     .remedy = Unlock it. Until then, the user's app may report a wrong password.
 login-finding-disabled = The login provider has disabled this user, or no longer lists them.

@@ -50,6 +50,8 @@ login-result =
 
 ## The command user.diagnose also returns the English texts.
 
+login-finding-domain-suspended = El dominio está suspendido.
+    .remedy = Un administrador de todos los dominios puede reanudarlo.
 login-finding-locked = La cuenta está bloqueada.
     .remedy = Desbloquéela. Hasta entonces, la aplicación puede indicar que la contraseña es incorrecta.
 login-finding-disabled = El proveedor de acceso ha desactivado a esta persona o ya no la incluye.

@@ -167,7 +167,10 @@ impl Negotiation {
                 // An invalid Kerberos ticket, which names no user, does not count towards a ban. A ticket cannot be
                 // guessed, and a stale keytab on the server would get all users behind one address banned.
                 let is_invalid_ticket = account.local().is_none() && self.state_machine.mechanism() == gssapi::NAME;
-                if !is_invalid_ticket {
+                // Nor does a disabled account, whose credential was correct or not checked. The clients of a suspended
+                // domain keep reconnecting, and would get their address banned for all domains.
+                let is_disabled = matches!(verdict, Verdict::Denied(SaslCondition::AccountDisabled));
+                if !is_invalid_ticket && !is_disabled {
                     self.admission_guard.record_login_failure(account).await;
                 }
                 ResultLabel::Failure

@@ -54,6 +54,9 @@ pub(crate) async fn check_stream_access(
     stream_generation: Option<CredentialGeneration>,
     ports: &dyn Ports,
 ) -> Result<(), StanzaError> {
+    if deployment.suspended_hosts.contains(account.domain()) {
+        return Err(AccessDenial::Disabled.into());
+    }
     let is_unchanged_since_login = stream_generation.is_some()
         && deployment.login_cache.accepted_generation(ports.fence(), account) == stream_generation;
     if is_unchanged_since_login {

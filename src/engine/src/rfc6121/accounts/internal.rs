@@ -26,6 +26,9 @@ pub(crate) async fn answer_sasl_question(
     question: CredentialQuery,
     ports: &dyn Ports,
 ) -> (CredentialAnswer, Option<CredentialGeneration>) {
+    if deployment.suspended_hosts.contains(question.account().domain()) {
+        return (CredentialAnswer::Denied(SaslCondition::AccountDisabled), None);
+    }
     // The stored verifiers alone cannot decide if the host stores no passwords, or has an external provider check them.
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
         return (CredentialAnswer::Denied(SaslCondition::NotAuthorized), None);

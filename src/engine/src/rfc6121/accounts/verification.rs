@@ -62,6 +62,9 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
     let account = &attempt.account.clone();
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
+    if deployment.suspended_hosts.contains(account.domain()) {
+        return denied(SaslCondition::AccountDisabled);
+    }
     let mut verified = Box::new(VerifiedLogin::new(attempt));
     let accept_if_enabled = |provider| {
         if policy.has(provider) {
@@ -109,6 +112,9 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
 pub(crate) async fn verify_kerberos_login(deployment: &Deployment, attempt: Attempt) -> Verification {
     let policy = deployment.login_policy(attempt.account.domain()).filter(|policy| policy.has(KERBEROS_PROVIDER));
     let Some(policy) = policy else { return Verification::Decided(Verdict::Denied(SaslCondition::NotAuthorized)) };
+    if deployment.suspended_hosts.contains(attempt.account.domain()) {
+        return Verification::Decided(Verdict::Denied(SaslCondition::AccountDisabled));
+    }
     let directory_lookup = policy.look_up(&attempt.account).await;
     let identity = Some(Identity::new(KERBEROS_PROVIDER, attempt.account.clone()));
     Verification::Pending(Box::new(VerifiedLogin { identity, directory_lookup, ..VerifiedLogin::new(attempt) }))

@@ -25,6 +25,7 @@ use super::routing::{
 use crate::api::account::Account;
 use crate::api::hooks::{Context, Direction, Scope, receive_signal};
 use crate::api::service::Service;
+use crate::api::suspension::{Treatment, suspended_error};
 use crate::api::timers;
 use crate::data::session::Session;
 use crate::data::store::StoreError;
@@ -96,6 +97,9 @@ async fn handle_on_own_shard(sender: &Context<'_>, address: BareJid, service: &d
 
 /// Dispatches a stanza that is addressed to the account, or to a virtual host itself.
 pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    if context.is_suspended() && !passes_suspension(context, &stanza) {
+        return;
+    }
     if stanza.flags.has(Flags::FEED) {
         return feed::handle_inbound(context, stanza).await;
     }
@@ -105,6 +109,16 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     } else if filter::passes_filters(context, Direction::Inbound, &stanza).await {
         handle_for_account(context, stanza).await;
     }
+}
+
+/// Whether a suspended host processes the stanza. Any other stanza is bounced or dropped.
+fn passes_suspension(context: &Context<'_>, stanza: &Envelope) -> bool {
+    let is_for_service = context.account.jid.domain() != context.host.domain;
+    let treatment = Treatment::of(stanza, is_for_service);
+    if treatment == Treatment::Bounce {
+        bounce(context, stanza, &suspended_error());
+    }
+    treatment == Treatment::Process
 }
 
 /// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored
@@ -303,6 +317,9 @@ fn emit_stored_message(context: &Context<'_>, step: &AfterWriteStep) {
 
 /// Dispatches a stanza that is addressed to a service or to one of its entities, such as a room.
 pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
+    if context.is_suspended() && !passes_suspension(context, &stanza) {
+        return;
+    }
     // A sender whom the host blocks may still leave a room, send responses and make queries.
     let is_harmless = !stanza.kind.may_be_answered()
         || matches!(

@@ -10,11 +10,13 @@
 //! - `idempotency_keys`: the keys of requests that must take effect once
 //! - `port`: the statements available to modules' commands
 //! - [`settings`]: run-time settings, domains and bans
+//! - `domains`: what is stored under a domain's name
 //! - [`webhooks`]: the webhooks' queue
 //! - `statistics`, `counters`, `reports`: daily statistics; shared counters; the states of bridges and directories
 
 pub mod access;
 mod counters;
+mod domains;
 mod idempotency_keys;
 pub mod logins;
 mod member_search;
