@@ -466,3 +466,14 @@ impl<'a> SessionLogin<'a> {
         Self::from_session(session)
     }
 }
+
+impl crate::hooks::Hooks {
+    /// Whether this host's address policies admit the address.
+    #[deprecated(note = "use `Context::admits`, which also asks the address's own host")]
+    pub fn admits(&self, address: &Jid) -> bool {
+        let host = &self.host().domain;
+        let is_outsider = !crate::is_within(address.domain(), host);
+        let mut policies = self.address_policies.iter();
+        policies.all(|it| it.admits(host, address) && (!is_outsider || it.admits_outsider(host, address)))
+    }
+}

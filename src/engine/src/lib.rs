@@ -38,12 +38,13 @@ pub use data::time::Timestamp;
 pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
 pub use data::{
-    account_id, archive_ids, audit, catalog, dedup, extension, host, inbox_index, message_store, ports, push, rename,
-    replay, retraction, session, store, submission, tenure, writes,
+    account_id, archive_ids, audit, catalog, dedup, extension, host, inbox_index, message_store, ports, push, relayed,
+    rename, replay, retraction, session, store, submission, tenure, writes,
 };
 pub use engine::{Engine, Settings};
 pub use login::verify_password;
 pub use rfc6121::accounts::{admin_requests, grants};
+pub use rfc6121::routing::contact::ContactPermit;
 pub use vesta_requests::{self as shard_request, encoded, shard_requests};
 
 /// Feeds: the messages that a service entity, such as a room, stores once and sends to subscribed accounts.

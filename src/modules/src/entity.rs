@@ -7,7 +7,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_xmpp::payload::data_form::{Field, FieldKind};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 /// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
 pub(crate) fn hash_name(name: &str) -> String {
@@ -119,18 +119,6 @@ pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> 
     stanza.remove_children(is_first_match).ok()?;
     stanza.flags = flags;
     Some(child)
-}
-
-/// The sender that a mediated invitation or decline names (XEP-0045 §7.8.2). Only a local room's claim is certain.
-pub(crate) fn mediated_sender(stanza: &Envelope) -> Option<Jid> {
-    let is_candidate = stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.flags.has(Flags::MUC_USER);
-    if !is_candidate {
-        return None;
-    }
-    let message = stanza.to_element().ok()?;
-    let user = message.child(ns::MUC_USER, "x")?;
-    let invite_or_decline = user.child(ns::MUC_USER, "invite").or(user.child(ns::MUC_USER, "decline"))?;
-    Jid::parse(invite_or_decline.attribute("from")?).ok()
 }
 
 /// An attribute's value, or an empty string if it is missing.

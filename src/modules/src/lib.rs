@@ -25,14 +25,19 @@ mod catalog;
 #[cfg(test)]
 mod client_xeps;
 mod compat;
+#[cfg(test)]
+mod contact_table;
 mod core_specs;
 #[cfg(test)]
 mod cost;
+pub mod destruction;
 mod entity;
 mod erasure;
 mod forms;
 pub mod groups;
+pub mod isolation;
 mod manifest;
+mod named_users;
 pub mod new_accounts;
 mod paging;
 pub mod probe_name;
@@ -242,7 +247,7 @@ modules! {
         let account_limits =
             account_limits::Overrides { entries: config.account_limits.overrides.clone(), groups: groups.cache.clone() };
 
-        // Rooms use the groups, the block lists and the inbox.
+        // Rooms use the groups, the block lists and the inbox. The pubsub service uses the block lists too.
         let mut rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
             .with_groups(groups.cache.clone())
             .with_subscriptions(config.mucsub);
@@ -250,6 +255,8 @@ modules! {
         let uploaders = config.components.external.iter().map(|it| (it.address.to_string(), it.privileges.upload)).collect();
         let has_block_lists = config.block_lists.enabled && !config.block_lists.sources.is_empty();
         rooms.block_lists = has_block_lists.then(|| block_lists.clone());
+        let mut pubsub = xep0060_pubsub::Pubsub::new(&config.pubsub);
+        pubsub.block_lists = rooms.block_lists.clone();
         rooms.read_positions = config.inbox.enabled.then_some(&xep0430_inbox::room::RoomTimelines);
     }
 
@@ -292,8 +299,7 @@ modules! {
     carbons: xep0280_carbons::Config, xep0280_carbons::MANIFEST,
         config.carbons.enabled => Arc::new(xep0280_carbons::Carbons);
     /// XEP-0060: the publish-subscribe service.
-    pubsub: xep0060_pubsub::Config, xep0060_pubsub::MANIFEST,
-        config.pubsub.enabled => Arc::new(xep0060_pubsub::Pubsub::new(&config.pubsub));
+    pubsub: xep0060_pubsub::Config, xep0060_pubsub::MANIFEST, config.pubsub.enabled => Arc::new(pubsub);
     /// XEP-0163: personal eventing.
     pep: xep0163_pep::Config, xep0163_pep::MANIFEST, config.pep.enabled => pep.clone();
     /// XEP-0398: conversion between PEP avatars and vCard photos.
@@ -327,6 +333,8 @@ modules! {
     /// Addresses that are blocked or allowed for a whole domain.
     access_lists: access_lists::Config, access_lists::MANIFEST,
         config.access_lists.enabled => Arc::new(access_lists::AccessLists(config.access_lists.clone()));
+    /// Keeps a domain apart from all others.
+    isolation: isolation::Config, isolation::MANIFEST, config.isolation.enabled => Arc::new(isolation::Isolation);
     /// Limits for single accounts and groups.
     account_limits: account_limits::Config, account_limits::MANIFEST, config.account_limits.enabled => Arc::new(account_limits);
     /// Messages that an app's back end sends through the REST API.

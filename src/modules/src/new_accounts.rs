@@ -1,8 +1,10 @@
-//! Limits how many strangers a new account can contact per day, with messages, contact requests, invitations or private
-//! messages in rooms.
+//! Limits how many strangers a new account can contact per day: directly with any stanza that a client may show, or
+//! by having a room or a pubsub node invite or subscribe them.
 //!
 //! A stranger is anybody who has not written to the account, agreed to be its contact, or been put in a group with it.
 //! Each counts once.
+
+mod addressed;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,16 +12,17 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage, OutboundSubscription};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::{Contact, Context, Flow, Hook, Hooks, Order};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::store::Change;
-use vesta_engine::{DomainKind, StoreError};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Envelope, StanzaError};
 
-use crate::entity::{hash_name, jid_attribute};
+use self::addressed::addressed_people;
+use crate::entity::hash_name;
 use crate::manifest::{Manifest, SettingsPlace};
-use crate::strangers::{has_conversation, has_directed_presence};
+use crate::strangers::has_conversation;
 
 pub(crate) const MANIFEST: Manifest =
     Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 4 }])
@@ -63,8 +66,7 @@ impl Module for NewAccounts {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         if self.0.strangers_per_day > 0 {
-            hooks.outbound_message(Order::Filters, self.clone());
-            hooks.outbound_subscription(Order::Filters, self);
+            hooks.outbound_contact(Order::Filters, self);
         }
     }
 }
@@ -125,7 +127,7 @@ impl NewAccounts {
         Ok(Usage { created_at, contacted })
     }
 
-    /// Whether a stanza is within the limit. If so, its strangers are counted.
+    /// Whether a stanza is within the limit. If so, its strangers are counted, unless it only says that the user types.
     async fn admit(&self, context: &mut Context<'_>, usage: &mut Usage, stanza: &Envelope) -> Result<bool, StoreError> {
         let now = context.now().0;
         let mut strangers = BTreeMap::new();
@@ -145,7 +147,7 @@ impl NewAccounts {
                 return Ok(false);
             }
         }
-        if !strangers.is_empty() {
+        if !strangers.is_empty() && !stanza.flags.is_chat_state_alone() {
             usage.contacted.append(&mut strangers);
             let value = usage.to_stored_text().into();
             context.write(vec![Change::DataPut { key: CONTACTED_KEY.into(), value }]).await?;
@@ -157,11 +159,7 @@ impl NewAccounts {
     async fn check(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Flow, StoreError> {
         // A stanza without a session comes from an admin command, and is exempt. So are all stanzas while the database
         // is unreachable, because an outage must not stop conversations.
-        if context.session.is_none()
-            || stanza.kind.is_error()
-            || stanza.flags.is_chat_state_alone()
-            || context.store().is_away()
-        {
+        if context.session.is_none() || context.store().is_away() {
             return Ok(Flow::Continue);
         }
         let mut usage = match context.account.take_cached() {
@@ -174,6 +172,9 @@ impl NewAccounts {
         if is_admitted {
             return Ok(Flow::Continue);
         }
+        if stanza.flags.is_chat_state_alone() {
+            return Ok(Flow::Handled);
+        }
         context.count_event("new_accounts", "refused", 1);
         let text =
             format!("A new account can contact {} new people per day. Try again tomorrow.", self.0.strangers_per_day);
@@ -181,42 +182,13 @@ impl NewAccounts {
     }
 }
 
-/// The users and occupants whom a stanza addresses or invites.
-fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<Jid> {
-    let is_other = |to: &&Jid| to.local().is_some() && to.bare_str() != context.account.jid.as_str();
-    let Some(to) = stanza.to.as_ref().filter(is_other) else { return Vec::new() };
-    let message = if stanza.flags.has(Flags::MUC_USER) { stanza.to_element().ok() } else { None };
-    let invitations = message.iter().filter_map(|it| it.child(ns::MUC_USER, "x")).flat_map(Element::children);
-    let invited = invitations.filter(|it| it.name() == "invite").flat_map(|it| jid_attribute(it, "to"));
-    let recipient = counted_recipient(context, stanza, to);
-    invited.map(|it| it.to_bare().into()).chain(recipient).collect()
-}
-
-/// The address under which a stanza's recipient counts: an occupant's full JID, or a user's bare JID. `None` if the
-/// recipient is a room or another service entity.
-fn counted_recipient(context: &Context<'_>, stanza: &Envelope, to: &Jid) -> Option<Jid> {
-    let kind = context.domain_kind(to.domain());
-    let is_at_service = kind == Some(DomainKind::Service);
-    if !to.is_full() {
-        // A server refuses a groupchat message to a user's bare JID, so such a message can only reach a room.
-        let is_groupchat = stanza.kind == StanzaType::Message(MessageType::Groupchat);
-        return if is_at_service || is_groupchat { None } else { Some(to.to_bare().into()) };
-    }
-    // An address that has the account's directed presence may be in a remote room that the account has joined.
-    let may_be_occupant = is_at_service || (kind != Some(DomainKind::Host) && has_directed_presence(context, to));
-    if may_be_occupant { Some(to.clone()) } else { Some(to.to_bare().into()) }
-}
-
 #[async_trait]
-impl Hook<OutboundMessage> for NewAccounts {
-    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
-        self.check(context, &event.stanza).await.unwrap_or_else(|error| Flow::Reject(error.into()))
+impl Hook<Contact> for NewAccounts {
+    fn applies(&self, event: &Contact) -> bool {
+        addressed::may_be_shown(&event.stanza)
     }
-}
 
-#[async_trait]
-impl Hook<OutboundSubscription> for NewAccounts {
-    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundSubscription) -> Flow {
+    async fn on(&self, context: &mut Context<'_>, event: &mut Contact) -> Flow {
         self.check(context, &event.stanza).await.unwrap_or_else(|error| Flow::Reject(error.into()))
     }
 }

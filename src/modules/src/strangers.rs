@@ -1,23 +1,25 @@
-//! An optional policy against messages from strangers.
+//! An optional policy against strangers' messages, presence and calls.
 //!
 //! A sender is known if it is in the recipient's roster or groups, has been sent directed presence, has an archived
 //! conversation with the recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers
 //! can become contacts.
+
+pub(crate) mod awaited;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, UndeliverableMessage};
+use vesta_engine::hooks::{Contact, Context, Flow, Hook, Hooks, Order};
 use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
 use vesta_engine::module::{Module, Spec};
+use vesta_engine::relayed::mediated_sender;
 use vesta_engine::{DomainKind, StoreError, is_within};
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, Jid, StanzaError, ns};
+use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use crate::entity::mediated_sender;
 use crate::manifest::{Manifest, SettingsPlace};
 
 pub(crate) const MANIFEST: Manifest =
@@ -33,7 +35,7 @@ const MESSAGES_EXAMINED_FOR_AUTHOR: u32 = 50;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Refuses messages and room invitations from people whom the recipient does not know.
+    /// Refuses messages, room invitations, presence and calls from people whom the recipient does not know.
     pub enabled: bool,
     /// Domains whose users are never strangers. Add the host's own to apply the policy only to outsiders.
     pub allowed_domains: Vec<String>,
@@ -52,9 +54,35 @@ impl Module for StrangerFilter {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.inbound_message(Order::Filters, self.clone());
-        hooks.unsolicited_groupchat(Order::Filters, self.clone());
-        hooks.undeliverable_message(Order::Filters, self);
+        hooks.inbound_contact(Order::Filters, self);
+        awaited::register(hooks);
+    }
+}
+
+/// Stops a stanza from an unwanted sender. `text` explains the refusal, if the sender gets an error.
+pub(crate) fn refuse(stanza: &Envelope, text: &str) -> Flow {
+    // A room would take an error as a sign that the recipient has left.
+    let is_silent = stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER);
+    match stanza.kind {
+        StanzaType::Message(MessageType::Chat | MessageType::Normal | MessageType::Groupchat)
+        | StanzaType::Presence(PresenceType::Subscribe)
+            if !is_silent =>
+        {
+            Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text(text))
+        }
+        // The remaining stanzas get the same answer as from an account that is offline.
+        StanzaType::Iq(_) => Flow::Reject(Condition::ServiceUnavailable.into()),
+        _ => Flow::Handled,
+    }
+}
+
+/// Handles a stanza whose sender cannot be looked up.
+pub(crate) fn after_failed_lookup(stanza: &Envelope, error: StoreError) -> Flow {
+    match stanza.kind {
+        // Nobody would learn that these were refused, and they may be answers that the user needs.
+        StanzaType::Message(MessageType::Error)
+        | StanzaType::Presence(PresenceType::Error | PresenceType::Unavailable) => Flow::Continue,
+        _ => Flow::Reject(error.into()),
     }
 }
 
@@ -130,7 +158,7 @@ impl StrangerFilter {
         has_conversation(context, &sender.to_bare().into(), None).await
     }
 
-    /// Returns whether a message passes. A room's invitation or decline is judged by the sender that it names, and its
+    /// Returns whether a stanza passes. A room's invitation or decline is judged by the sender that it names, and its
     /// text is removed from `stanza` unless that sender is known and the room can vouch for the name. A room *vouches*
     /// for a name if it can know that the name is true: a local room for anyone, and a remote room only for the users
     /// of its own server.
@@ -165,72 +193,38 @@ impl StrangerFilter {
         strip_text(Arc::make_mut(stanza), user);
         Ok(passes)
     }
+}
 
-    /// Applies the policy to a message. Errors and messages without a sender always pass.
-    async fn check_sender(&self, context: &mut Context<'_>, stanza: &mut Arc<Envelope>) -> Flow {
-        if stanza.kind.is_error() {
+#[async_trait]
+impl Hook<Contact> for StrangerFilter {
+    fn applies(&self, event: &Contact) -> bool {
+        use PresenceType::{Available, Error, Unavailable};
+
+        match event.stanza.kind {
+            StanzaType::Message(_) | StanzaType::Presence(Available | Unavailable | Error) => true,
+            // A request to a client, such as a call. The server answers those to the bare JID.
+            StanzaType::Iq(IqType::Set) => event.stanza.to.as_ref().is_some_and(Jid::is_full),
+            StanzaType::Presence(_) | StanzaType::Iq(_) => false,
+        }
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut Contact) -> Flow {
+        let stanza = &mut event.stanza;
+        let Some(sender) = stanza.from.clone() else { return Flow::Continue };
+        if awaited::is_awaited(context, stanza) {
             return Flow::Continue;
         }
-        let Some(sender) = stanza.from.clone() else {
-            return Flow::Continue;
-        };
         match self.admit(context, &sender, stanza).await {
             Ok(true) => Flow::Continue,
-            // A stranger's chat states and the messages that a room relays are dropped without an error.
-            Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
             Ok(false) => {
-                context.count_event("strangers", "refused", 1);
-                Flow::Reject(
-                    StanzaError::new(Condition::PolicyViolation)
-                        .with_text("This user accepts messages only from contacts. Send a contact request first."),
-                )
+                let flow =
+                    refuse(stanza, "This user accepts messages only from contacts. Send a contact request first.");
+                if flow != Flow::Handled {
+                    context.count_event("strangers", "refused", 1);
+                }
+                flow
             }
-            Err(error) => Flow::Reject(error.into()),
+            Err(error) => after_failed_lookup(stanza, error),
         }
-    }
-}
-
-#[async_trait]
-impl Hook<InboundMessage> for StrangerFilter {
-    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        self.check_sender(context, &mut event.stanza).await
-    }
-}
-
-/// A nonexistent account rejects strangers like an existing one, so that they cannot tell the two apart (threat T14).
-#[async_trait]
-impl Hook<UndeliverableMessage> for StrangerFilter {
-    fn applies(&self, event: &UndeliverableMessage) -> bool {
-        !event.account_exists
-    }
-
-    async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        self.check_sender(context, &mut event.stanza).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::transcript::{assert_receives, online_users, send_chat, world};
-
-    #[test]
-    fn stranger_is_refused_until_the_user_messages_them() {
-        let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
-        world.befriend("juliet@example.com", "nurse@example.com");
-        let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
-        let allowed = world.connect_available("friar@example.net/pc");
-        for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
-            send_chat(&romeo, to);
-            assert_receives(&romeo, &["policy-violation"]);
-        }
-        romeo.sends("<message type='groupchat' to='juliet@example.com/pc'><body>words</body></message>");
-        assert_receives(&romeo, &["policy-violation"]);
-        send_chat(&nurse, "juliet@example.com");
-        send_chat(&allowed, "juliet@example.com");
-        romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-        assert_receives(&juliet, &["nurse@", "friar@", "subscribe"]);
-        send_chat(&juliet, "romeo@example.com");
-        send_chat(&romeo, "juliet@example.com");
-        assert_receives(&juliet, &["from='romeo@ words"]);
     }
 }

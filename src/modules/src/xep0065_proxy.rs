@@ -151,6 +151,10 @@ impl Module for Proxy {
 
 #[async_trait]
 impl Service for Proxy {
+    fn is_shared(&self) -> bool {
+        true
+    }
+
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         if !stanza.payload.as_ref()?.is(NAMESPACE, "query") {
             return None;

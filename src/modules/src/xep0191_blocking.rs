@@ -29,6 +29,7 @@ use vesta_engine::hooks::{
     Context, Direction, Filter, FilterDecision, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, Order, Rules, Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::relayed::mediated_sender;
 use vesta_engine::rename::{Rename, StoredValues};
 use vesta_engine::{Slot, StoreError};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -39,8 +40,9 @@ pub use self::list::{BlockList, Traffic};
 use self::list::{EXCEPTION_PREFIX, HAS_EXCEPTIONS_KEY};
 use self::privacy::PrivacyLists;
 use self::privacy::filter::PrivacyRules;
-use crate::entity::mediated_sender;
+
 use crate::manifest::{Manifest, SettingsPlace};
+use crate::xep0163_pep::is_personal_event;
 use crate::xep0377_spam_reports::SpamReports;
 
 pub(crate) const MANIFEST: Manifest =
@@ -133,6 +135,8 @@ fn traffic_of(direction: Direction, stanza: &Envelope) -> Traffic {
         (Direction::Inbound, StanzaType::Iq(_)) => Traffic::Iq,
         (Direction::Inbound, StanzaType::Presence(Available | Unavailable)) => Traffic::PresenceIn,
         (Direction::Outbound, StanzaType::Presence(Available | Unavailable)) => Traffic::PresenceOut,
+        // Personal events tell a contact the same kind of thing as presence does.
+        (Direction::Outbound, _) if is_personal_event(stanza) => Traffic::PresenceOut,
         _ => Traffic::Other,
     }
 }

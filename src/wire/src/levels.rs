@@ -77,5 +77,7 @@ pub const OWN_PROFILE_EDITS: u32 = 11;
 /// A bind carries the account's limit of sessions, and a session may have more than 1,000 recipients of directed
 /// presence.
 pub const ACCOUNT_LIMITS: u32 = 11;
+/// A service names the user behind a stanza, and the recipient's router removes that name.
+pub const RELAYED_SENDERS: u32 = 11;
 /// Routers suspend domains, and remove the entities of a domain that is being deleted.
 pub const SUSPENDED_DOMAINS: u32 = 11;

@@ -44,6 +44,8 @@ pub struct Account {
     pub(crate) sender_stamp: SenderStamp,
     /// Whether an import was still writing the account's data when `stored_keys` was loaded.
     is_being_imported: bool,
+    /// Whether this is a [temporary view](Account::temporary) of an account that another event may be processing.
+    pub(crate) is_temporary: bool,
     /// Whether `keep_cached` was called.
     retain_caches: bool,
     pub(crate) timers: Timers,
@@ -74,10 +76,26 @@ impl Account {
             stored_keys: StoredKeys::default(),
             sender_stamp: SenderStamp::default(),
             is_being_imported: false,
+            is_temporary: false,
             retain_caches: false,
             timers: Timers::default(),
             module_caches: Vec::new(),
         }
+    }
+
+    /// Creates a view through which another account's event reads this one's stored data. It has no sessions, and is
+    /// not cached, so its reads need not wait for an earlier leader's writes.
+    pub(crate) fn temporary(jid: BareJid) -> Self {
+        Self { is_temporary: true, ..Self::new(jid) }
+    }
+
+    /// Waits until no write of an earlier shard leader can still arrive, so that what is read next can be cached. If
+    /// the store already knows a newer leader, the event is left to that one.
+    pub(crate) async fn wait_for_fence(&self, ports: &dyn Ports) -> Result<(), StoreError> {
+        if self.is_temporary {
+            return Ok(());
+        }
+        ports.yield_if_fenced(ports.fence_off(&self.jid).await)
     }
 
     /// Resets the account after a handler panic. Only the message store state and the timers are kept. The rest may be
@@ -163,9 +181,7 @@ impl Account {
     /// loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
         if !self.stored_keys.is_loaded() {
-            // The keys will be cached, so first wait until no write of an earlier shard leader can still arrive. If the
-            // store already knows a newer leader, the event is left to that one.
-            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
+            self.wait_for_fence(ports).await?;
             self.load_keys(ports).await?;
         }
         let is_known_absent = self.stored_keys.contains(key) == Some(false);
@@ -257,8 +273,7 @@ impl Account {
     /// The store query failed.
     pub(crate) async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
         if self.roster.is_none() || self.is_roster_stale {
-            // The roster will be cached, so no write of an earlier shard leader may arrive after it is read.
-            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
+            self.wait_for_fence(ports).await?;
             self.roster = Some(Roster::from(ports.store().roster(&self.jid).await?));
             self.is_roster_stale = false;
         }

@@ -143,7 +143,7 @@ impl<'a> Context<'a> {
     /// Waits until no database write of an earlier shard leader can still arrive. Call it before caching data read from
     /// [`Context::store`].
     pub async fn wait_for_fence(&self) -> Result<(), StoreError> {
-        self.ports.yield_if_fenced(self.ports.fence_off(&self.account.jid).await)
+        self.account.wait_for_fence(self.ports).await
     }
 
     /// Counts an event in the metric `vesta_module_events`.
@@ -232,7 +232,7 @@ impl<'a> Context<'a> {
 
     /// How many sessions the account has. Cheaper than [`Context::sessions`].
     pub fn session_count(&self) -> usize {
-        self.ports.session_count(&self.account.jid)
+        if self.account.is_temporary { 0 } else { self.ports.session_count(&self.account.jid) }
     }
 
     /// Sets or clears a session's [`Slot`]: a numbered piece of module state that survives leader changes and
@@ -260,7 +260,7 @@ impl<'a> Context<'a> {
 
     /// The account's bound sessions.
     pub fn sessions(&self) -> Sessions {
-        self.ports.sessions(&self.account.jid)
+        if self.account.is_temporary { Sessions::new() } else { self.ports.sessions(&self.account.jid) }
     }
 
     /// Whether `entity` may see the account's presence: it is a subscriber, sees one of its groups, or has the same

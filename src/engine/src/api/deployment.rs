@@ -35,6 +35,8 @@ pub(crate) struct Deployment {
     /// The number of stanza filters and message watchers of all hosts. Accounts reload their filter rules when a
     /// run-time setting changes this number.
     pub(crate) filter_count: u32,
+    /// Whether any host has an address policy. If none has, no stanza needs a check.
+    pub(crate) has_address_policies: bool,
     /// Caches verifiers between the two steps of a SASL exchange.
     pub(crate) login_cache: LoginCache,
 }
@@ -49,6 +51,7 @@ impl Deployment {
         let privileges = privileges_by_account(&hooks_by_host);
         let filter_count =
             hooks_by_host.values().map(|hooks| (hooks.filters.len() + hooks.watchers.len()) as u32).sum();
+        let has_address_policies = hooks_by_host.values().any(|hooks| !hooks.address_policies.is_empty());
         let routes = route_table(&settings, &hooks_by_host, &services);
         Self {
             settings,
@@ -60,6 +63,7 @@ impl Deployment {
             collisions,
             privileges,
             filter_count,
+            has_address_policies,
             decoy_secret: OnceLock::new(),
             login_cache: LoginCache::default(),
         }

@@ -58,6 +58,14 @@ pub struct UndeliverableMessage {
     pub waits: bool,
 }
 
+/// A stanza of any kind between the account and somebody else.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Contact {
+    /// The stanza. A handler may change it (`Arc::make_mut`), except for the addresses.
+    pub stanza: Arc<Envelope>,
+}
+
 /// Available presence from a session's client.
 #[derive(Debug)]
 pub struct OutboundPresence {

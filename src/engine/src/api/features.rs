@@ -30,6 +30,8 @@ pub enum ClusterFeature {
     KeptArchives,
     /// A block ends the subscriptions that the blocked user has made.
     ConsentReviews,
+    /// A service names the [user behind a stanza](crate::relayed) to the recipient's shard.
+    RelayedSenders,
 }
 
 impl Context<'_> {
@@ -41,6 +43,7 @@ impl Context<'_> {
                 !self.ports.has_routers_before_version_7()
             }
             Feeds => self.ports.supports_feeds(),
+            RelayedSenders => self.ports.supports_relayed_senders(),
             AccountIds | GroupRenamesAndRules | PrivacyLists | KeptArchives | ConsentReviews => {
                 self.ports.supports_account_ids()
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Envelope};
 
-use super::hooks::{Context, Direction, Hooks};
+use super::hooks::{Context, Hooks};
 use crate::data::feed::{FeedMarks, feed_message};
 use crate::data::message_store::StoredId;
 use crate::data::session::Session;
@@ -30,11 +30,6 @@ impl Context<'_> {
     /// The high-water marks of a session that is bound or has just ended. `None` until a new leader has learned them.
     pub fn feed_marks(&self, session: &Session) -> Option<FeedMarks> {
         self.ports.feed_marks(session.key)
-    }
-
-    /// Whether the account's filters let it receive a stanza.
-    pub fn may_receive(&self, stanza: &Envelope) -> bool {
-        self.account.rules_allow(Direction::Inbound, stanza)
     }
 
     /// Delivers `wrapper`, which holds the message `inner` from the store of `source`, with a delay stamp.

@@ -13,6 +13,7 @@ use vesta_xmpp::payload::roster::Item;
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use super::account::Account;
+use super::address_policy::PolicyDecision;
 use super::groups::{GroupView, Groups};
 use super::hooks::Context;
 use crate::data::ports::Sessions;
@@ -106,12 +107,6 @@ pub trait Rules: Debug + Send + Sync {
 pub trait Filter: Send + Sync {
     /// Loads the rules of the context's account. Return `None` if it has none, so that its stanzas skip the check.
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError>;
-}
-
-/// Decides with whom a whole virtual host and its services exchange stanzas.
-pub trait AddressPolicy: Send + Sync {
-    /// Whether `host` admits the address.
-    fn admits(&self, host: &str, address: &Jid) -> bool;
 }
 
 /// The rules of all filters for one account.
@@ -214,10 +209,34 @@ impl RuleSet {
 }
 
 impl Context<'_> {
-    /// Whether the filters let one session receive a stanza, or a copy of it.
+    /// Whether the address policies and the filters let one session receive a stanza, or a copy of it.
     pub fn session_may_receive(&self, session: &Session, stanza: &Envelope) -> bool {
+        self.resource_may_receive(Some(session.jid.resource()), stanza)
+    }
+
+    /// Like [`Context::session_may_receive`], for a session that has no rules of its own, or a device without a
+    /// session.
+    pub fn may_receive_by_default(&self, stanza: &Envelope) -> bool {
+        self.resource_may_receive(None, stanza)
+    }
+
+    /// Like [`Context::session_may_receive`], for the resource that the stanza names.
+    pub fn may_receive(&self, stanza: &Envelope) -> bool {
+        self.resource_may_receive(stanza.to.as_ref().and_then(Jid::resource), stanza)
+    }
+
+    fn resource_may_receive(&self, resource: Option<&str>, stanza: &Envelope) -> bool {
+        if self.decide_by_policies(Direction::Inbound, stanza) == PolicyDecision::Deny {
+            return false;
+        }
         let Some(rules) = &self.account.filter_rules else { return true };
-        rules.allows_resource(self.account, session.jid.resource(), stanza)
+        let decision = rules.evaluate_in(rules.scope(self.account, resource), Direction::Inbound, stanza);
+        matches!(decision, FilterDecision::Pass)
+    }
+
+    /// Whether the account's own filters let it receive a stanza, whatever the address policies say.
+    pub fn own_filters_allow(&self, stanza: &Envelope) -> bool {
+        self.account.rules_allow(Direction::Inbound, stanza)
     }
 
     /// The available sessions whose presence the filters let `peer` see.

@@ -1,7 +1,7 @@
 //! The extension points at which the engine calls XEP modules. Modules register through the methods of [`Hooks`].
 //!
 //! ```text
-//! every stanza from or to an account ──► filter
+//! every stanza from or to an account ──► address policy ──► filter ──► inbound_contact, outbound_contact
 //! client ──► outbound_message ──► routing ──► inbound_message ──► delivery ──► message_delivered
 //!                 └─ archived, if it is ──► message_sent  │ └─ archived, if it is, before delivery
 //!                                                         └─ no resource accepts it ──► undeliverable_message
@@ -26,15 +26,16 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Element, IqType, StanzaError};
 
 pub use super::account_limits::{AccountLimits, LimitPolicy};
+pub use super::address_policy::AddressPolicy;
 pub use super::context::Context;
 pub use super::disco::{Disco, DiscoItem, DiscoNodes, Identity};
 pub use super::event::{
-    AccessRevoked, AccountCreated, AccountRemoved, GranteeRemoved, InboundMessage, InboundSubscription, IqRequest,
-    IqResponse, MessageDelivered, MessageSent, OutboundMessage, OutboundPresence, OutboundSubscription,
+    AccessRevoked, AccountCreated, AccountRemoved, Contact, GranteeRemoved, InboundMessage, InboundSubscription,
+    IqRequest, IqResponse, MessageDelivered, MessageSent, OutboundMessage, OutboundPresence, OutboundSubscription,
     SessionActivity, SessionAvailable, SessionEnded, SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use super::filter::RuleSet;
-pub use super::filter::{AddressPolicy, Direction, Filter, FilterDecision, FilterScope, Rules, Watcher};
+pub use super::filter::{Direction, Filter, FilterDecision, FilterScope, Rules, Watcher};
 use super::groups::GroupSource;
 use super::http::HttpHandler;
 pub use super::indexer::{ArchivedMessage, Indexer};
@@ -105,6 +106,8 @@ pub enum Privilege {
     Operator,
     /// The account has rights beyond those of an operator.
     Administrator,
+    /// The account gets reports that quote the messages of the host's users.
+    Reports,
 }
 
 /// Prevents the next owner of an account's name from inheriting the rights that settings grant to that name.
@@ -117,6 +120,11 @@ pub trait NameGuard: Send + Sync {
     /// Whether the name still has a former owner's grants. Registration and providers cannot create an account of such
     /// a name.
     async fn is_retired(&self, name: &BareJid) -> Result<bool, AccountError>;
+
+    /// Whether a setting grants or sends something to the name. Users cannot choose such a name for a new account.
+    async fn is_listed(&self, _name: &BareJid) -> Result<bool, AccountError> {
+        Ok(false)
+    }
 }
 
 /// Says whether a value in the key-value store represents a ban.
@@ -206,7 +214,7 @@ pub struct Hooks {
     /// The domains of disabled modules' services.
     pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
-    address_policies: Vec<Arc<dyn AddressPolicy>>,
+    pub(crate) address_policies: Vec<Arc<dyn AddressPolicy>>,
     pub(crate) limit_policy: Option<Arc<dyn LimitPolicy>>,
     pub(crate) indexers: Vec<Arc<dyn Indexer>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
@@ -220,6 +228,8 @@ pub struct Hooks {
     /// Each handler, with the name of its signal.
     pub(crate) signal_handlers: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
     pub(crate) group_source: Option<Arc<dyn GroupSource>>,
+    pub(crate) inbound_contact: HookPoint<Contact>,
+    pub(crate) outbound_contact: HookPoint<Contact>,
     pub(crate) outbound_presence: HookPoint<OutboundPresence>,
     pub(crate) inbound_subscription: HookPoint<InboundSubscription>,
     pub(crate) outbound_subscription: HookPoint<OutboundSubscription>,
@@ -246,6 +256,7 @@ pub struct Hooks {
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) name_guards: Vec<Arc<dyn NameGuard>>,
     pub(crate) archive_retention_ms: Option<u64>,
+    keeps_all_messages: bool,
 }
 
 impl Hooks {
@@ -371,7 +382,7 @@ impl Hooks {
         self.filters.push(filter);
     }
 
-    /// Keeps the addresses that the policy does not admit from using the host's services.
+    /// Keeps the addresses that the policy does not admit from exchanging stanzas with the host's accounts and services.
     pub fn add_address_policy(&mut self, policy: Arc<dyn AddressPolicy>) {
         self.address_policies.push(policy);
     }
@@ -381,9 +392,19 @@ impl Hooks {
         self.limit_policy = Some(policy);
     }
 
-    /// Whether every [`AddressPolicy`] admits the address.
-    pub fn admits(&self, address: &vesta_xmpp::Jid) -> bool {
-        self.address_policies.iter().all(|it| it.admits(&self.host.domain, address))
+    /// Fires when somebody else is about to reach the account, which may not exist, and the filters allow that. A
+    /// policy on senders belongs here, because it then covers every kind of stanza, and
+    /// [`Context::may_contact`] asks it too.
+    ///
+    /// Does not fire for IQ responses, for the messages of a room that the account has joined, or for a stanza that is
+    /// dropped for lack of a session.
+    pub fn inbound_contact(&mut self, order: Order, handler: Arc<dyn Hook<Contact>>) {
+        self.inbound_contact.add(order, handler);
+    }
+
+    /// Fires when the account addresses a stanza of any kind to somebody else, and the filters allow that.
+    pub fn outbound_contact(&mut self, order: Order, handler: Arc<dyn Hook<Contact>>) {
+        self.outbound_contact.add(order, handler);
     }
 
     /// Fires when a session is detached or resumed, or its client becomes inactive or active. An event can be repeated
@@ -432,6 +453,17 @@ impl Hooks {
     /// Sets how long this host's archives keep messages, in milliseconds. The default is forever.
     pub fn set_archive_retention(&mut self, milliseconds: u64) {
         self.archive_retention_ms = Some(milliseconds);
+    }
+
+    /// Declares that only retention and an erasure may destroy this host's archived messages. The declaration also
+    /// holds while the module is disabled.
+    pub fn keep_all_messages(&mut self) {
+        self.keeps_all_messages = true;
+    }
+
+    /// Whether a module has called [`Hooks::keep_all_messages`].
+    pub fn keeps_all_messages(&self) -> bool {
+        self.keeps_all_messages
     }
 
     /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned
@@ -524,6 +556,7 @@ impl Hooks {
         let mut declared = Self::new(self.host.clone());
         declared.add_module(module);
         self.modules.extend(declared.modules.into_iter().map(|entry| ModuleEntry { is_enabled: false, ..entry }));
+        self.keeps_all_messages |= declared.keeps_all_messages;
         self.privileges.extend(declared.privileges);
         self.ban_predicates.extend(declared.ban_predicates);
         self.rename_rewriters.extend(declared.rename_rewriters);

@@ -8,6 +8,7 @@ use vesta_requests::{Encoded, ShardRequest};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid};
 
+use super::address_policy::PolicyDecision;
 use super::hooks::{Context, Direction, Signal};
 use crate::data::audience::Audience;
 use crate::data::delivery_class::DeliveryClass;
@@ -33,9 +34,10 @@ impl Context<'_> {
     }
 
     /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients'
-    /// do.
+    /// do. A message skips the addresses that an address policy excludes.
     pub fn send(&self, class: DeliveryClass, stanza: Envelope, to: &[Jid]) {
-        self.ports.send(class, &Arc::new(stanza), to);
+        let to = self.admitted_recipients(&stanza, to);
+        self.ports.send(class, &Arc::new(stanza), &to);
     }
 
     /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. The recipient must
@@ -57,8 +59,12 @@ impl Context<'_> {
         Ok(Some(decoded))
     }
 
-    /// Whether the account's filters let it send a stanza to `to`.
+    /// Whether the address policies and the account's filters let it send a stanza to `to`.
     pub fn may_send(&self, stanza: &Envelope, to: &Jid) -> bool {
+        let decision = self.deployment.decide_by_policies(&self.account.jid, Direction::Outbound, Some(to), stanza);
+        if decision == PolicyDecision::Deny {
+            return false;
+        }
         let is_unfiltered = self.account.filter_rules.as_ref().is_none_or(|rules| rules.rules.is_empty());
         is_unfiltered || self.account.rules_allow(Direction::Outbound, &stanza.clone().with_to(to.clone()))
     }
@@ -195,6 +201,13 @@ impl Context<'_> {
         let local =
             to.iter().filter(|to| !to.is_full() && self.domain_kind(to.domain()).is_some_and(DomainKind::is_local));
         (signal.with_from(self.account.jid.clone()), local.cloned().collect())
+    }
+}
+
+impl Signal {
+    /// Whether a stanza carries the signal of this name. Filters see signals as such stanzas.
+    pub fn is_carried_by(name: &str, stanza: &Envelope) -> bool {
+        stanza.payload.as_ref().is_some_and(|payload| payload.is(SIGNAL_NAMESPACE, name))
     }
 }
 

@@ -6,6 +6,7 @@
 //! - `account`, `stored_keys`, `groups`, `contacts`: the caches of the event's account
 //! - `service`: domains with entities, such as rooms
 //! - `actor`: the account behind a stanza
+//! - `address_policy`: with whom a whole host exchanges stanzas
 //! - `indexer`: values that are written together with archived messages
 //! - `http`: routes on the web listener
 //! - `deployment`: the virtual hosts with their hooks
@@ -18,6 +19,7 @@
 pub mod account;
 mod account_limits;
 mod actor;
+pub(crate) mod address_policy;
 pub(crate) mod contacts;
 mod context;
 pub(crate) mod deployment;

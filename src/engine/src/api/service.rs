@@ -59,6 +59,12 @@ pub trait Service: Send + Sync + 'static {
         false
     }
 
+    /// Whether the service is meant for the users of all virtual hosts. It is then no
+    /// [outsider](crate::hooks::AddressPolicy::admits_outsider) to any of them.
+    fn is_shared(&self) -> bool {
+        false
+    }
+
     /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued.
     ///
     /// The `Replay`'s filter must remove whatever the `stored_form` of [`Context::store_and_send`] has added. Return a

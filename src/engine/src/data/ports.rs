@@ -158,6 +158,11 @@ pub trait RoutingPorts {
         true
     }
 
+    /// Whether all routers remove the [sender](crate::relayed) that a service names.
+    fn supports_relayed_senders(&self) -> bool {
+        true
+    }
+
     /// One address at `domain` for each shard, in the order of the shards' numbers.
     fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
         BareJid::parse(&format!("shard@{domain}")).into_iter().collect()

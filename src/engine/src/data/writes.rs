@@ -158,6 +158,8 @@ pub(crate) struct MessageStoreCache {
     is_flushing: bool,
     /// Whether the offline messages include some that were stored because the account's sessions read too slowly.
     pub(crate) has_backlog: bool,
+    /// How many offline messages the last flush has left in the store, because the sessions' own rules hide them.
+    hidden_count: u64,
     pub(crate) repairs: Option<Box<Repairs>>,
 }
 
@@ -296,6 +298,16 @@ impl MessageStoreCache {
     /// The number of offline messages, or 0 if the state is not loaded.
     pub(crate) fn offline_count(&self) -> u64 {
         self.loaded_state.map_or(0, |loaded| loaded.offline_count)
+    }
+
+    /// The number of offline messages that a flush could deliver now.
+    pub(crate) fn flushable_count(&self) -> u64 {
+        self.offline_count().saturating_sub(self.hidden_count)
+    }
+
+    /// Makes the hidden messages count as flushable again. Returns whether there were any.
+    pub(crate) fn forget_hidden_messages(&mut self) -> bool {
+        std::mem::take(&mut self.hidden_count) > 0
     }
 
     pub(crate) fn has_had_offline_messages(&self) -> bool {
@@ -442,7 +454,7 @@ impl MessageStoreCache {
 
     pub(crate) fn end_flush(&mut self) {
         self.is_flushing = false;
-        if self.offline_count() == 0 {
+        if self.flushable_count() == 0 {
             self.has_backlog = false;
         }
     }
@@ -457,11 +469,12 @@ impl MessageStoreCache {
         }
     }
 
-    /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages
-    /// that were counted twice.
-    pub(crate) fn reset_offline_count(&mut self) {
+    /// Records a complete flush, which has left `hidden_count` messages. This also corrects the number of offline
+    /// messages for undelivered ones that were counted twice.
+    pub(crate) fn finish_flush(&mut self, hidden_count: u64) {
+        self.hidden_count = hidden_count;
         if let Some(loaded) = &mut self.loaded_state {
-            loaded.offline_count = 0;
+            loaded.offline_count = hidden_count;
         }
     }
 
@@ -474,6 +487,7 @@ impl MessageStoreCache {
         }
         if let Some(loaded) = &mut self.loaded_state {
             loaded.offline_count = loaded.offline_count.saturating_sub(ids.len() as u64);
+            self.hidden_count = self.hidden_count.min(loaded.offline_count);
         }
     }
 }

@@ -15,9 +15,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaErr
 pub use self::administration::{AdminCommand, AdminError};
 use crate::api::account::Account;
 use crate::api::deployment::Deployment;
-use crate::api::hooks::{
-    AccountLimits, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded,
-};
+use crate::api::hooks::{AccountLimits, Context, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};
 use crate::api::http;
 use crate::api::module::Module;
 use crate::api::service::HostedService;
@@ -265,22 +263,23 @@ impl Engine {
         }
     }
 
-    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without passing
-    /// through the account's event queue.
+    /// Whether a broadcast is known to be allowed to reach `recipient`, so that it can go directly to a session
+    /// without passing through the account's event queue. `account` is the recipient's cache. `relayed_sender` has
+    /// been [taken](crate::relayed::take_sender) out of the stanza.
+    pub fn admits_broadcast_to(
+        &self,
+        recipient: &Jid,
+        account: Option<&Account>,
+        stanza: &Envelope,
+        relayed_sender: Option<&Jid>,
+    ) -> bool {
+        routing::contact::admits_without_event(&self.deployment, recipient, account, stanza, relayed_sender)
+    }
+
+    /// Whether the account's cached filters allow a broadcast.
+    #[deprecated(note = "use `admits_broadcast_to`, which asks all guards")]
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
-        let filter_count = self.deployment.filter_count;
-        if filter_count == 0 {
-            return true;
-        }
-        // Without current rules in the cache, only the account's event can decide.
-        let Some(account) = account.filter(|account| account.has_current_rules(filter_count)) else { return false };
-        let Some(rules) = &account.filter_rules else { return true };
-        if rules.rules.is_empty() {
-            return true;
-        }
-        // The account's general rules must allow the stanza, and so must those of each resource that has its own.
-        rules.allows(account, Direction::Inbound, stanza)
-            && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza))
+        routing::filter::cached_rules_allow(&self.deployment, account, stanza)
     }
 
     /// Whether a module, such as push notifications, watches this broadcast for the account. If so, the broadcast must

@@ -62,6 +62,27 @@ impl World {
         Self { ports }
     }
 
+    /// Gives each host the modules that `modules_of` returns for its domain, as after a change of the settings. The
+    /// sessions and the stored data stay.
+    pub fn reconfigure(&mut self, modules_of: impl Fn(&str) -> Vec<Arc<dyn Module>>) {
+        let hosts = HOSTS.map(|domain| (Host { domain: domain.to_owned() }, modules_of(domain)));
+        self.ports.engine = Engine::new(self.ports.engine.settings().clone(), hosts);
+        for domain in self.ports.engine.routes().domains(DomainKind::Service) {
+            self.ports.state().routes.add(domain, DomainKind::Service);
+        }
+        self.ports.accounts().clear();
+    }
+
+    /// The actor whose session is bound to this full JID.
+    ///
+    /// # Panics
+    /// There is none.
+    pub fn actor(&self, jid: &str) -> Actor<'_> {
+        let state = self.ports.state();
+        let bound = state.bound_sessions.iter().find(|it| it.session.jid.as_str() == jid).expect("a bound session");
+        Actor { world: self, key: bound.session.key }
+    }
+
     /// The value of a module's event counter. `name` has the form `module event`.
     pub fn counter_value(&self, name: &str) -> u64 {
         self.ports.state().event_counters.get(name).copied().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! A router's copy of the lists, and the checks of strangers' messages, invitations and contact requests.
+//! A router's copy of the lists, and the check of strangers' stanzas.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,13 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use async_lock::Semaphore;
 use async_trait::async_trait;
 use vesta_engine::StoreError;
-use vesta_engine::hooks::{Context, Flow, Hook, InboundMessage, InboundSubscription, UndeliverableMessage};
-use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_engine::hooks::{Contact, Context, Flow, Hook};
+use vesta_engine::relayed::mediated_sender;
+use vesta_xmpp::{IqType, Jid, PresenceType, StanzaType};
 
 use super::stored::{Entries, Source, entry_of};
-use crate::entity::mediated_sender;
-use crate::strangers::{has_conversation, has_directed_presence};
+use crate::strangers::{after_failed_lookup, awaited, has_conversation, has_directed_presence, refuse};
 
 pub(crate) const REFUSAL_TEXT: &str = "Your address is on a block list that this server uses.";
 /// How long a router uses its cached lists before it compares their versions with the stored ones.
@@ -87,57 +86,37 @@ impl BlockLists {
             && !context.contacts().await?.contains(sender)
             && !has_conversation(context, &sender.to_bare().into(), Some(&context.account.jid)).await?)
     }
+}
+
+#[async_trait]
+impl Hook<Contact> for BlockLists {
+    fn applies(&self, event: &Contact) -> bool {
+        use PresenceType::{Available, Error, Subscribe, Unavailable};
+
+        matches!(
+            event.stanza.kind,
+            StanzaType::Message(_)
+                | StanzaType::Presence(Available | Unavailable | Error | Subscribe)
+                | StanzaType::Iq(IqType::Set)
+        )
+    }
 
     /// Refuses a stanza if its sender, or the user on whose behalf a room relays it, is a listed stranger.
-    async fn check(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
-        if stanza.kind.is_error() {
+    async fn on(&self, context: &mut Context<'_>, event: &mut Contact) -> Flow {
+        let stanza = &event.stanza;
+        if awaited::is_awaited(context, stanza) {
             return Flow::Continue;
         }
         for sender in stanza.from.clone().into_iter().chain(mediated_sender(stanza)) {
             match self.is_listed_stranger(context, &sender).await {
-                Ok(false) => continue,
-                Ok(true) => context.count_event("block_lists", "refused", 1),
-                Err(error) => return Flow::Reject(error.into()),
+                Ok(false) => {}
+                Ok(true) => {
+                    context.count_event("block_lists", "refused", 1);
+                    return refuse(stanza, REFUSAL_TEXT);
+                }
+                Err(error) => return after_failed_lookup(stanza, error),
             }
-            // A room gets no error, because it would take one as a sign that the recipient has left.
-            let is_relayed_by_room = stanza.from != Some(sender);
-            let is_silent = stanza.flags.is_chat_state_alone() || is_relayed_by_room;
-            return if is_silent {
-                Flow::Handled
-            } else {
-                Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text(REFUSAL_TEXT))
-            };
         }
         Flow::Continue
-    }
-}
-
-#[async_trait]
-impl Hook<InboundMessage> for BlockLists {
-    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
-        self.check(context, &event.stanza).await
-    }
-}
-
-/// A nonexistent account answers like an existing one (threat T14).
-#[async_trait]
-impl Hook<UndeliverableMessage> for BlockLists {
-    fn applies(&self, event: &UndeliverableMessage) -> bool {
-        !event.account_exists
-    }
-
-    async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
-        self.check(context, &event.stanza).await
-    }
-}
-
-#[async_trait]
-impl Hook<InboundSubscription> for BlockLists {
-    fn applies(&self, event: &InboundSubscription) -> bool {
-        event.stanza.kind == StanzaType::Presence(PresenceType::Subscribe)
-    }
-
-    async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
-        self.check(context, &event.stanza).await
     }
 }

@@ -1,5 +1,5 @@
 //! Shared real-time block lists: pubsub nodes whose item ids are the SHA-256 of a bare JID or a domain. Listed users
-//! cannot write to strangers, or take part in rooms of which they are not members.
+//! cannot reach strangers, use the pubsub service, or take part in rooms of which they are not members.
 //!
 //! | file | subject |
 //! |---|---|
@@ -68,9 +68,7 @@ impl Module for BlockLists {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         subscriber::register(self.sources.clone(), hooks);
-        hooks.inbound_message(Order::Filters, self.clone());
-        hooks.unsolicited_groupchat(Order::Filters, self.clone());
-        hooks.undeliverable_message(Order::Filters, self.clone());
-        hooks.inbound_subscription(Order::Filters, self);
+        hooks.inbound_contact(Order::Filters, self);
+        crate::strangers::awaited::register(hooks);
     }
 }

@@ -76,8 +76,11 @@ vesta_engine::encoded! {
 
 /// The address of the entity whose values are the lists of the context's host.
 fn entity(context: &Context<'_>) -> BareJid {
-    BareJid::parse(&format!("{}@block-lists.invalid", hash_name(&context.host.domain)))
-        .expect("a hash is a valid localpart")
+    entity_of_host(&context.host.domain)
+}
+
+fn entity_of_host(host: &str) -> BareJid {
+    BareJid::parse(&format!("{}@block-lists.invalid", hash_name(host))).expect("a hash is a valid localpart")
 }
 
 impl Source {
@@ -133,5 +136,23 @@ impl Source {
         }
         changes.push(Change::DataPut { key: self.key("status"), value: status.encode().to_bytes("") });
         store.write(context.fence(), &entity, changes).await
+    }
+}
+
+#[cfg(test)]
+impl Source {
+    /// Stores the list with one entry, as if `host` had fetched it.
+    pub(crate) fn put_in_world(&self, world: &vesta_engine::testing::World, host: &str, address: &str) {
+        use futures_util::FutureExt;
+        use vesta_engine::{Fence, Store};
+
+        let entity = world.ensure_account(entity_of_host(host).as_str());
+        let status = Status { version: "1".into(), count: 1, ..Status::default() };
+        let changes = vec![
+            Change::DataPut { key: self.key("entries"), value: entry_of(address).to_vec().into() },
+            Change::DataPut { key: self.key("status"), value: status.encode().to_bytes("") },
+        ];
+        let fence = Fence { shard: 0, generation: 1, term: 1 };
+        assert_eq!(world.store().write(fence, &entity, changes).now_or_never(), Some(Ok(())));
     }
 }

@@ -68,6 +68,7 @@ impl Transaction<'_> {
                 node: name.to_owned(),
                 message,
                 recipients: vec![to.clone()],
+                actor: item.publisher,
                 pep_contacts: Default::default(),
             });
         }
@@ -126,6 +127,7 @@ impl Transaction<'_> {
 /// Serializes the content of the notification for a node's newest item: the event, and its time as a delay.
 fn serialize_last_item(item: Item, name: &str, node: &Node) -> LastItem {
     let published_at = item.published_at;
+    let publisher = Jid::parse(&item.publisher).ok();
     let mut content = Vec::new();
     let items = Element::new(ns::PUBSUB_EVENT, "items")
         .with("node", name)
@@ -135,5 +137,5 @@ fn serialize_last_item(item: Item, name: &str, node: &Node) -> LastItem {
         .to_element()
         .write(&mut content, ns::CLIENT);
     // Copied, so that the cache holds no spare capacity.
-    LastItem { published_at, content: Bytes::copy_from_slice(&content) }
+    LastItem { published_at, publisher, content: Bytes::copy_from_slice(&content) }
 }

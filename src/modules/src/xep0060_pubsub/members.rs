@@ -64,7 +64,7 @@ impl Transaction<'_> {
         // Another owner may have answered already.
         let is_still_pending = node.subscription(&jid, context.now()).is_some_and(|it| it.is_pending);
         if is_still_pending {
-            self.set_subscription(context, name, &jid, is_approved).await?;
+            self.set_subscription(context, from, name, &jid, is_approved).await?;
         }
         Ok(())
     }
@@ -73,6 +73,7 @@ impl Transaction<'_> {
     async fn set_subscription(
         &mut self,
         context: &mut Context<'_>,
+        owner: &Jid,
         name: &str,
         jid: &Jid,
         is_subscribed: bool,
@@ -87,11 +88,15 @@ impl Transaction<'_> {
             return Ok(());
         }
         if is_subscribed {
+            // A pending subscription is the subscriber's own request.
+            let actor = if before.is_some() { jid } else { owner };
+            let permit = self.permit_to_contact(context, actor, jid).await?;
             let is_pending = false;
             let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), is_pending));
-            self.save_subscription(
+            self.add_subscription(
                 context,
                 name,
+                &permit,
                 Subscription { is_pending, is_by_administrator: false, ..subscription },
             )?;
             match self.read_access_for(context, name, jid).await? {
@@ -140,14 +145,15 @@ impl Transaction<'_> {
                 None => continue,
             };
             crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &jid)?;
-            self.set_subscription(context, name, &jid, is_subscribed).await?;
+            self.set_subscription(context, request.from, name, &jid, is_subscribed).await?;
         }
         Ok(None)
     }
 
     /// §8.9: lists a node's affiliations, or changes them if `is_set`.
-    pub(super) fn manage_affiliations(
+    pub(super) async fn manage_affiliations(
         &mut self,
+        context: &Context<'_>,
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
@@ -162,6 +168,12 @@ impl Transaction<'_> {
             let Some(affiliation_name) = change.attribute("affiliation") else { continue };
             let affiliation =
                 Affiliation::from_name(affiliation_name).ok_or_else(|| bad_request("There is no such affiliation."))?;
+            // An owner gets the node's subscription requests.
+            let is_new_owner =
+                affiliation == Affiliation::Owner && self.affiliation(self.node(name)?, &jid) != Affiliation::Owner;
+            if is_new_owner {
+                self.permit_to_contact(context, request.from, &jid).await?;
+            }
             self.set_affiliation(name, model, &jid, affiliation)?;
         }
         let has_lost_last_owner = had_owner && self.node(name)?.owners().next().is_none();

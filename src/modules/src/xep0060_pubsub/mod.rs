@@ -98,6 +98,8 @@ pub struct Pubsub {
     config: Config,
     profile: ServiceProfile,
     node_check: Arc<logins::NodeCheck>,
+    /// The shared block lists, if the host has any.
+    pub(crate) block_lists: Option<Arc<crate::block_lists::BlockLists>>,
 }
 
 impl Pubsub {
@@ -107,6 +109,7 @@ impl Pubsub {
         Self {
             config: config.clone(),
             node_check: Arc::default(),
+            block_lists: None,
             profile: ServiceProfile { limits: config.limits, is_pep: false, administrators, presets: Vec::new() },
         }
     }

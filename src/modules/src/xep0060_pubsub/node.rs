@@ -65,6 +65,7 @@ pub(super) struct Node {
 #[derive(Clone, Debug)]
 pub(super) struct LastItem {
     pub(super) published_at: Timestamp,
+    pub(super) publisher: Option<Jid>,
     /// The children of the notification.
     pub(super) content: bytes::Bytes,
 }

@@ -2,9 +2,9 @@
 //! is durable.
 
 use bytes::Bytes;
-use vesta_engine::DeliveryClass;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::Audience;
+use vesta_engine::{ClusterFeature, DeliveryClass, relayed};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
@@ -19,6 +19,8 @@ pub(crate) struct Notification {
     pub(crate) message: Envelope,
     /// Explicit recipients.
     pub(super) recipients: Vec<Jid>,
+    /// The user who has caused the notification, if that is not the sender of the current request.
+    pub(super) actor: Option<Jid>,
     /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include
     /// the owner.
     pub(crate) pep_contacts: Audience,
@@ -33,23 +35,48 @@ impl Notification {
 
     /// Sends the notification to its explicit recipients.
     pub(crate) fn send(&self, context: &Context<'_>) {
-        let mut message = self.message.clone();
-        message.id = Some(context.random_id().into());
-        if message.kind == StanzaType::Message(MessageType::Headline) {
-            // A virtual host may subscribe. A fan-out skips it because it has no session, so it gets its own copy.
-            for host in self.recipients.iter().filter(|it| it.is_domain() && context.routes.is_host(it.domain())) {
-                context.send(DeliveryClass::Durable, message.clone(), std::slice::from_ref(host));
-            }
-            return context.fan_out(message, &self.recipients);
+        send_message(context, self.message_with_id(context), &self.recipients);
+    }
+
+    /// Like [`Notification::send`], for the pubsub service, whose address hides who has caused the notification. Local
+    /// users' filters get to know that user, who is `requester` unless the notification has an actor of its own.
+    pub(super) fn send_for(&self, context: &Context<'_>, requester: &Jid) {
+        let actor = self.actor.as_ref().unwrap_or(requester);
+        let mut message = self.message_with_id(context);
+        let can_name_actor = context.all_routers_support(ClusterFeature::RelayedSenders);
+        let is_local_user = |to: &Jid| to.local().is_some() && context.routes.is_host(to.domain());
+
+        let admitted = self.recipients.iter().filter(|to| context.admits_pair(actor, to)).cloned();
+        let (with_actor, others): (Vec<_>, Vec<_>) = admitted.partition(|to| can_name_actor && is_local_user(to));
+        if !others.is_empty() {
+            send_message(context, message.clone(), &others);
         }
-        // A message of type `normal` is stored for offline recipients.
-        let to: Vec<_> = self.recipients.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
-        context.send(DeliveryClass::Durable, message, &to);
+        if !with_actor.is_empty() {
+            relayed::name_sender(&mut message, actor);
+            send_message(context, message, &with_actor);
+        }
+    }
+
+    fn message_with_id(&self, context: &Context<'_>) -> Envelope {
+        Envelope { id: Some(context.random_id().into()), ..self.message.clone() }
     }
 
     pub(super) fn recipient_count(&self) -> usize {
         self.recipients.len()
     }
+}
+
+fn send_message(context: &Context<'_>, message: Envelope, recipients: &[Jid]) {
+    if message.kind == StanzaType::Message(MessageType::Headline) {
+        // A virtual host may subscribe. A fan-out skips it because it has no session, so it gets its own copy.
+        for host in recipients.iter().filter(|it| it.is_domain() && context.routes.is_host(it.domain())) {
+            context.send(DeliveryClass::Durable, message.clone(), std::slice::from_ref(host));
+        }
+        return context.fan_out(message, recipients);
+    }
+    // A message of type `normal` is stored for offline recipients.
+    let to: Vec<_> = recipients.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
+    context.send(DeliveryClass::Durable, message, &to);
 }
 
 fn message_type(node: &Node) -> MessageType {
@@ -81,6 +108,7 @@ impl Transaction<'_> {
             node: name.to_owned(),
             message,
             recipients,
+            actor: None,
             pep_contacts: Audience::default(),
         });
         self.notifications.last_mut().expect("it was just pushed")

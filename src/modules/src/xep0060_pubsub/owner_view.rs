@@ -93,6 +93,6 @@ impl Notification {
         pep_contacts.set(account, self.pep_contacts.contains(account));
         self.pep_contacts.set(account, false);
         let recipients = self.recipients.extract_if(.., |it| it.bare_str() == account.as_str()).collect();
-        Some(Self { node: self.node.clone(), message, recipients, pep_contacts })
+        Some(Self { node: self.node.clone(), message, recipients, actor: self.actor.clone(), pep_contacts })
     }
 }

@@ -73,6 +73,9 @@ impl Service for Pubsub {
             self.handle_presence(context, from, &stanza, &mut notifications).await.map(|()| None)
         } else if matches!(stanza.kind, StanzaType::Presence(_)) || !stanza.kind.may_be_answered() {
             return;
+        } else if self.is_refused_by_block_lists(context, from, &stanza).await {
+            context.count_event("block_lists", "refused", 1);
+            Err(Refusal::from(Condition::Forbidden).with_text(crate::block_lists::REFUSAL_TEXT))
         } else if is_service_itself(&context.account.jid) {
             let is_forwarded = self.forward_instant_node_creation(context, &stanza);
             if is_forwarded {
@@ -91,7 +94,7 @@ impl Service for Pubsub {
             respond(context, &stanza, outcome);
         }
         pass_on_dedup_key(&stanza, &mut notifications);
-        send_notifications(context, &notifications);
+        send_notifications(context, from, &notifications);
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
@@ -119,7 +122,7 @@ impl Service for Pubsub {
             }
             None => Err(Condition::BadRequest.into()),
         };
-        send_notifications(context, &notifications);
+        send_notifications(context, &from, &notifications);
         answer.map_err(|refusal| refusal.explain(context))
     }
 
@@ -146,10 +149,10 @@ fn pass_on_dedup_key(request: &Envelope, notifications: &mut [Notification]) {
     }
 }
 
-fn send_notifications(context: &Context<'_>, notifications: &[Notification]) {
+fn send_notifications(context: &Context<'_>, requester: &Jid, notifications: &[Notification]) {
     for notification in notifications {
         context.count_event("pubsub", "notified", notification.recipient_count());
-        notification.send(context);
+        notification.send_for(context, requester);
     }
 }
 
@@ -157,6 +160,16 @@ impl Pubsub {
     fn is_administrator(&self, context: &Context<'_>, jid: &Jid) -> bool {
         jid.as_str() == context.account.jid.domain()
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
+    }
+
+    /// Whether a user on a shared block list asks for a change. Such a user can only read and unsubscribe.
+    async fn is_refused_by_block_lists(&self, context: &Context<'_>, from: &Jid, stanza: &Envelope) -> bool {
+        let Some(lists) = &self.block_lists else { return false };
+        if stanza.kind == StanzaType::Iq(IqType::Get) || self.is_administrator(context, from) {
+            return false;
+        }
+        let unsubscribes = |payload: Element| action_element(&payload).is_some_and(|it| it.name() == "unsubscribe");
+        lists.contains(context, from).await && !payload_of(stanza).is_some_and(unsubscribes)
     }
 
     /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns

@@ -2,8 +2,8 @@
 //!
 //! A *member* of a node is a bare JID with an affiliation or with subscriptions, of which each resource can have one.
 
-use vesta_engine::Timestamp;
 use vesta_engine::hooks::Context;
+use vesta_engine::{ContactPermit, Timestamp};
 use vesta_xmpp::payload::data_form::{FieldKind, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
@@ -116,7 +116,8 @@ impl Transaction<'_> {
         let subscription = Subscription { is_pending, is_by_administrator, ..existing };
         let subscription = with_options(subscription, request.pubsub.child(ns::PUBSUB, "options"))?;
         let result = subscription.to_element(ns::PUBSUB, Some(name));
-        self.save_subscription(context, name, subscription)?;
+        let permit = self.permit_to_contact(context, request.from, &jid).await?;
+        self.add_subscription(context, name, &permit, subscription)?;
         if becomes_active {
             self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
         }
@@ -128,8 +129,34 @@ impl Transaction<'_> {
         Ok(wrap_in_pubsub(result))
     }
 
+    /// Asks whether `actor` may make a node send stanzas to `jid`. The service's administrators need no consent of
+    /// their own host's users.
+    pub(super) async fn permit_to_contact(
+        &self,
+        context: &Context<'_>,
+        actor: &Jid,
+        jid: &Jid,
+    ) -> Result<ContactPermit, Refusal> {
+        let has_authority = !self.profile.is_pep && self.owns_all_nodes(actor) && jid.domain() == context.host.domain;
+        let actor: &Jid = if has_authority { &self.address } else { actor };
+        let permit = context.may_contact(actor, &jid.to_bare()).await?;
+        permit.ok_or_else(|| Refusal::from(Condition::Forbidden).with_text(format!("You cannot contact {jid}.")))
+    }
+
+    /// Adds a subscription, or activates a pending one. `permit` is for the subscriber.
+    pub(super) fn add_subscription(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+        permit: &ContactPermit,
+        subscription: Subscription,
+    ) -> Result<(), Refusal> {
+        debug_assert_eq!(permit.user().as_str(), subscription.jid.bare_str());
+        self.save_subscription(context, name, subscription)
+    }
+
     /// Adds or replaces a subscription, and drops the member's expired ones.
-    pub(super) fn save_subscription(
+    fn save_subscription(
         &mut self,
         context: &Context<'_>,
         name: &str,

@@ -202,7 +202,7 @@ impl<'p> Transaction<'p> {
             (OWNER, "delete", SET) => self.delete_node(context, request).await,
             (OWNER, "purge", SET) => self.purge(context, request).await,
             (OWNER, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
-            (OWNER, "affiliations", _) => self.manage_affiliations(request, is_set),
+            (OWNER, "affiliations", _) => self.manage_affiliations(context, request, is_set).await,
             (_, "collection", _) => Err(unsupported("collections")),
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;

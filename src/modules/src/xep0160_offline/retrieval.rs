@@ -74,7 +74,8 @@ async fn begin<'a>(context: &Context<'a>, request: &IqRequest<'_>) -> Result<&'a
     Ok(session)
 }
 
-/// The id and the sender of each offline message. A message that the session may not see has no sender.
+/// The id and the sender of each offline message. A corrupt or blocked message has no sender. One that only the
+/// session's active privacy list hides is left out, because it waits for another session.
 async fn headers(context: &mut Context<'_>, session: &Session) -> Result<Vec<(StoredId, Option<String>)>, StoreError> {
     let mut all = Vec::new();
     let mut query = OFFLINE_QUERY;
@@ -83,8 +84,13 @@ async fn headers(context: &mut Context<'_>, session: &Session) -> Result<Vec<(St
         // Only a full page has a successor.
         query.after = page.get(PAGE_SIZE - 1).map(|(id, _)| *id);
         for (id, message) in page {
-            let sender = message.filter(|it| context.session_may_receive(session, it)).and_then(|it| it.from);
-            all.push((id, sender.map(|it| it.to_string())));
+            match message {
+                Some(message) if context.session_may_receive(session, &message) => {
+                    all.push((id, message.from.map(|it| it.to_string())));
+                }
+                Some(message) if context.may_receive_by_default(&message) => {}
+                _ => all.push((id, None)),
+            }
         }
         if query.after.is_none() {
             return Ok(all);

@@ -204,14 +204,17 @@ impl Pep {
     /// Delivers a notification to the sessions that want its node.
     async fn deliver_event(&self, context: &mut Context<'_>, from: BareJid, node: &str, content: Bytes) {
         let (Some(caps), Some(this)) = (&self.caps, self.weak_self.upgrade()) else { return };
+        let mut message = Notification::build_message(from, MessageType::Headline, content);
         let mut targets = Vec::new();
         for session in context.sessions().iter().filter(|session| session.available.is_some()) {
-            if caps.wants_notifications_for(context, session, node, this.clone()).await {
+            // The filters have seen only the signal, which is not a message.
+            if context.session_may_receive(session, &message)
+                && caps.wants_notifications_for(context, session, node, this.clone()).await
+            {
                 targets.push(session.key);
             }
         }
         if !targets.is_empty() {
-            let mut message = Notification::build_message(from, MessageType::Headline, content);
             message.id = Some(context.random_id().into());
             context.count_event("pep", "notified", targets.len());
             context.deliver_to_each(&targets, message);
@@ -364,6 +367,12 @@ fn notify_remote_contacts(context: &Context<'_>, notification: &Notification) {
     let mut message = Notification::build_message(context.account.jid.clone(), MessageType::Headline, content);
     message.id = Some(context.random_id().into());
     context.fan_out(message, &recipients);
+}
+
+/// Whether a stanza that an account sends is a notification of one of its nodes, or the signal that carries one.
+pub(crate) fn is_personal_event(stanza: &vesta_xmpp::Envelope) -> bool {
+    Signal::is_carried_by(EVENT_SIGNAL, stanza)
+        || stanza.payload.as_ref().is_some_and(|it| it.is(ns::PUBSUB_EVENT, "event"))
 }
 
 /// Whether `jid` is the context's account, or one of its resources.

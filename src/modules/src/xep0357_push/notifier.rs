@@ -49,6 +49,14 @@ fn is_asleep(context: &Context<'_>, registration: &Registration, to: Option<&Jid
     registration.is_enabled() && !context.sessions().iter().any(is_active)
 }
 
+/// Whether the filters let a device have a stanza. A device with a session has that session's active privacy list.
+fn device_may_receive(context: &Context<'_>, registration: &Registration, stanza: &Envelope) -> bool {
+    match context.sessions().iter().find(|session| registration.belongs_to(session)) {
+        Some(session) => context.session_may_receive(session, stanza),
+        None => context.may_receive_by_default(stanza),
+    }
+}
+
 /// Whether a registration takes this kind of message. An iPhone with two tokens gets calls on the VoIP token, and all
 /// else on the other.
 fn takes(registration: &Registration, summary: &Summary, all: &[Registration]) -> bool {
@@ -122,7 +130,9 @@ impl Notifier {
     async fn notify(&self, context: &mut Context<'_>, stanza: &Envelope, session: Option<&Session>, is_unacked: bool) {
         let all = load_registrations(context).await;
         let is_selected = |it: &&Registration| {
-            session.is_none_or(|session| it.belongs_to(session)) && is_asleep(context, it, stanza.to.as_ref())
+            session.is_none_or(|session| it.belongs_to(session))
+                && is_asleep(context, it, stanza.to.as_ref())
+                && device_may_receive(context, it, stanza)
         };
         let mut selected = Vec::from_iter(all.iter().filter(is_selected));
         if selected.is_empty() {

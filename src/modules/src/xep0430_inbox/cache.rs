@@ -262,7 +262,7 @@ impl Chats {
     /// The loaded conversations with peers whom the account does not block.
     pub(super) fn visible(&self, context: &Context<'_>) -> impl Iterator<Item = (&Jid, &Chat)> {
         let message = || Envelope::new(StanzaType::Message(MessageType::Chat));
-        self.loaded.iter().filter(move |(peer, _)| context.may_receive(&message().with_from(Jid::clone(peer))))
+        self.loaded.iter().filter(move |(peer, _)| context.own_filters_allow(&message().with_from(Jid::clone(peer))))
     }
 
     /// Adds a conversation or replaces a loaded one, and returns the change that stores it.

@@ -16,13 +16,15 @@ use std::sync::Arc;
 
 use super::presence;
 use super::roster::subscribing;
+use super::routing::contact::Admitted;
 use super::routing::decide::match_address;
 use super::routing::deliver::with_stanza_id;
 use super::routing::rules::{AddressMatch, DeliveryAction};
 use super::routing::{
-    Destination, bounce, copy, deliver, destination, entity, feed, filter, iq, message, offline, rules, size, store,
+    Destination, bounce, contact, copy, deliver, destination, entity, feed, iq, message, offline, rules, size, store,
 };
 use crate::api::account::Account;
+use crate::api::address_policy::PolicyDecision;
 use crate::api::hooks::{Context, Direction, Scope, receive_signal};
 use crate::api::service::Service;
 use crate::api::suspension::{Treatment, suspended_error};
@@ -32,26 +34,23 @@ use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, OfflineState, StoredEntry};
 use crate::rfc6121::routing::repair;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Flags, IqType, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, IqType, Jid, PresenceType, StanzaType};
 
 /// Dispatches a stanza from a session's client.
 pub(crate) async fn handle_outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    if !filter::passes_filters(context, Direction::Outbound, &stanza).await {
-        return;
-    }
-    match stanza.kind {
-        StanzaType::Message(_) => message::handle_outbound(context, stanza).await,
-        StanzaType::Presence(_) => outbound_presence::handle(context, session, stanza).await,
-        StanzaType::Iq(_) => route_outbound(context, stanza).await,
+    let Some(admitted) = contact::admit(context, Direction::Outbound, stanza).await else { return };
+    match admitted.kind() {
+        StanzaType::Message(_) => message::handle_outbound(context, admitted).await,
+        StanzaType::Presence(_) => outbound_presence::handle(context, session, admitted).await,
+        StanzaType::Iq(_) => route_outbound(context, admitted.into_stanza()).await,
     }
 }
 
 impl Context<'_> {
     /// Sends a message as if one of the account's clients had: it is filtered, archived and copied to the sessions.
     pub async fn send_as_owner(&mut self, message: Envelope) {
-        let message = Arc::new(message);
-        if filter::passes_filters(self, Direction::Outbound, &message).await {
-            message::handle_outbound(self, message).await;
+        if let Some(admitted) = contact::admit(self, Direction::Outbound, Arc::new(message)).await {
+            message::handle_outbound(self, admitted).await;
         }
     }
 }
@@ -60,7 +59,7 @@ impl Context<'_> {
 pub(crate) async fn route_outbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match destination(context, stanza.to.as_ref()) {
         // Boxed, because this case is rare and would otherwise enlarge the future of every event.
-        Destination::OwnAccount => Box::pin(handle_for_account(context, stanza)).await,
+        Destination::OwnAccount => Box::pin(admit_for_account(context, stanza)).await,
         Destination::Server => handle_for_server(context, &stanza).await,
         Destination::Elsewhere => match stateless_service(context, &stanza) {
             Some((address, service)) => Box::pin(handle_on_own_shard(context, address, service, stanza)).await,
@@ -105,9 +104,9 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     }
     let Some(stanza) = size::enforce_limit(context, stanza) else { return };
     if context.account.jid.local().is_none() {
-        handle_for_server(context, &stanza).await;
-    } else if filter::passes_filters(context, Direction::Inbound, &stanza).await {
-        handle_for_account(context, stanza).await;
+        handle_inbound_for_server(context, &stanza).await;
+    } else {
+        admit_for_account(context, stanza).await;
     }
 }
 
@@ -121,9 +120,17 @@ fn passes_suspension(context: &Context<'_>, stanza: &Envelope) -> bool {
     treatment == Treatment::Process
 }
 
+/// Handles a stanza for the account, if its sender may reach the account.
+async fn admit_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+    if let Some(admitted) = contact::admit(context, Direction::Inbound, stanza).await {
+        handle_for_account(context, admitted).await;
+    }
+}
+
 /// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored
 /// (P3).
-async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+async fn handle_for_account(context: &mut Context<'_>, admitted: Admitted) {
+    let stanza = admitted.into_stanza();
     if matches!(stanza.kind, StanzaType::Message(_)) {
         return message::handle_inbound(context, stanza).await;
     }
@@ -320,19 +327,11 @@ pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn 
     if context.is_suspended() && !passes_suspension(context, &stanza) {
         return;
     }
-    // A sender whom the host blocks may still leave a room, send responses and make queries.
+    // A sender whom an address policy excludes may still leave a room, and send responses.
     let is_harmless = !stanza.kind.may_be_answered()
-        || matches!(
-            stanza.kind,
-            StanzaType::Presence(PresenceType::Unavailable | PresenceType::Probe) | StanzaType::Iq(IqType::Get)
-        );
-    let is_blocked = !is_harmless && stanza.from.as_ref().is_some_and(|from| !context.hooks.admits(from));
-    if is_blocked {
-        return bounce(
-            context,
-            &stanza,
-            &StanzaError::new(Condition::PolicyViolation).with_text("The server blocks this address."),
-        );
+        || matches!(stanza.kind, StanzaType::Presence(PresenceType::Unavailable | PresenceType::Probe));
+    if !is_harmless && context.decide_by_policies(Direction::Inbound, &stanza) == PolicyDecision::Deny {
+        return bounce(context, &stanza, &contact::blocked_address_error());
     }
     let is_handled = match stanza.kind {
         StanzaType::Iq(IqType::Result) => receive_signal(context, &stanza).await,
@@ -342,6 +341,16 @@ pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn 
     if !is_handled {
         service.inbound(context, stanza).await;
     }
+}
+
+/// Handles a stanza to a virtual host from outside its accounts. The address policies stop requests only, because
+/// the host gets other stanzas in response to its own, such as the entries of a shared block list.
+async fn handle_inbound_for_server(context: &mut Context<'_>, stanza: &Envelope) {
+    let is_request = matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
+    if is_request && context.decide_by_policies(Direction::Inbound, stanza) == PolicyDecision::Deny {
+        return bounce(context, stanza, &contact::blocked_address_error());
+    }
+    handle_for_server(context, stanza).await;
 }
 
 /// Handles a stanza that is addressed to a virtual host itself (RFC 6121 §8.4). Presence is ignored.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{PresenceType, StanzaError, StanzaType};
 
 use super::{directed, route_outbound};
 use crate::api::hooks::{Context, Flow, OutboundPresence, OutboundSubscription};
@@ -11,13 +11,15 @@ use crate::data::session::Session;
 use crate::rfc6121::presence::broadcast;
 use crate::rfc6121::roster::subscribing;
 use crate::rfc6121::routing::bounce;
+use crate::rfc6121::routing::contact::Admitted;
 
 /// The maximum size of a presence. Every router of the shard and every joined room keeps a copy for as long as it is
 /// current.
 const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// Handles a presence stanza from a session's client.
-pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
+pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, admitted: Admitted) {
+    let mut stanza = admitted.into_stanza();
     let StanzaType::Presence(kind) = stanza.kind else { return };
     let hook_point = &context.hooks.outbound_presence;
     if kind == PresenceType::Available && !hook_point.is_empty() {

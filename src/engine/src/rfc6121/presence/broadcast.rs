@@ -9,6 +9,7 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::{pending, priority};
+use crate::api::address_policy::PolicyDecision;
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, SessionAvailable, SessionUnavailable};
 use crate::data::audience::Audience;
@@ -221,8 +222,8 @@ async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped
-/// silently.
+/// Sends presence that the server generates, unless an address policy or the account's filters stop it. Without a route
+/// it is dropped silently.
 pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
     if context.account.rules_allow(Direction::Outbound, &stanza) {
         send_unfiltered(context, stanza);
@@ -231,6 +232,11 @@ pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
 
 /// Like `send_filtered`, but ignores the account's filters.
 pub(crate) fn send_unfiltered(context: &Context<'_>, stanza: Envelope) {
+    let stanza = match context.decide_by_policies(Direction::Outbound, &stanza) {
+        PolicyDecision::Allow => stanza,
+        PolicyDecision::AllowWithoutContent => super::pending::without_content(&stanza),
+        PolicyDecision::Deny => return,
+    };
     if stanza.to.as_ref().is_some_and(|to| context.ports.domain_kind(to.domain()).is_some()) {
         context.ports.route(DeliveryClass::StateUpdate, Arc::new(stanza));
     }

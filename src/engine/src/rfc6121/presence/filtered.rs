@@ -127,6 +127,7 @@ impl Context<'_> {
         self.account.roster(self.ports).await?;
         groups::load(self).await?;
         send_visibility_changes(self, &before);
+        routing::offline::rules_changed(self);
         Ok(())
     }
 }

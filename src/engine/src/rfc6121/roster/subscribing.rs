@@ -326,6 +326,10 @@ impl Context<'_> {
         child: Option<&Element>,
     ) -> Result<(), StanzaError> {
         let mut stanza = Envelope::new(StanzaType::Presence(kind));
+        let ends_subscription = matches!(kind, PresenceType::Unsubscribe | PresenceType::Unsubscribed);
+        if !ends_subscription && !self.admits(to) {
+            return Err(crate::rfc6121::routing::contact::blocked_address_error());
+        }
         if let Some(child) = child {
             stanza.append(child);
             stanza.payload = Some(Name::new(child.namespace(), child.name()));

@@ -8,7 +8,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
 use super::rules;
 use super::rules::{AddressMatch, DeliveryAction};
-use crate::api::hooks::{Context, Flow, Hooks, UndeliverableMessage};
+use crate::api::hooks::{Context, Flow, Hooks, RuleSet, UndeliverableMessage};
 use crate::data::host::{DomainKind, RouteTable};
 use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
@@ -63,6 +63,15 @@ fn match_bare_address(recipients: &Sessions) -> AddressMatch {
     if recipients.is_empty() { AddressMatch::BareWithoutRecipients } else { AddressMatch::BareWithRecipients }
 }
 
+/// Whether a groupchat message comes from a local service, or from a room to which one of the sessions has sent
+/// presence. A message without a sender also counts as known.
+pub(super) fn is_from_known_room(context: &Context<'_>, stanza: &Envelope, sessions: &Sessions) -> bool {
+    stanza.from.as_ref().is_none_or(|from| {
+        context.domain_kind(from.domain()) == Some(DomainKind::Service)
+            || sessions.iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == from.bare_str())
+    })
+}
+
 /// The presence state of the sessions that a message is addressed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RecipientState {
@@ -99,11 +108,24 @@ pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> Recip
 /// disconnected since. Sessions that have already fetched the message from the archive are excluded.
 pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (DeliveryAction, Sessions) {
     let (action, mut targets) = select_sessions(context, stanza);
+    if is_hidden_by_sessions(context, &targets, stanza) {
+        return (DeliveryAction::StoreOffline, Sessions::new());
+    }
     if targets.iter().any(|session| has_read_from_archive(session, stanza)) && is_archived(context, stanza) {
         targets.retain(|session| !has_read_from_archive(session, stanza));
     }
     context.filter_recipients(&mut targets, stanza);
     (action, targets)
+}
+
+/// Whether the account accepts a message, but each of its recipients has rules of its own that hide it. The message
+/// then waits for another session, or for other rules.
+fn is_hidden_by_sessions(context: &Context<'_>, targets: &Sessions, stanza: &Envelope) -> bool {
+    context.account.filter_rules.as_ref().is_some_and(RuleSet::differs_by_session)
+        && matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
+        && !targets.is_empty()
+        && !targets.iter().any(|session| context.session_may_receive(session, stanza))
+        && context.may_receive_by_default(stanza)
 }
 
 /// The sessions that a stanza's address selects.

@@ -168,6 +168,7 @@ impl Context<'_> {
 /// Passes the stanzas to the router for delivery.
 pub(crate) fn send_outgoing(context: &Context<'_>, outgoing: &[Outgoing]) {
     for Outgoing { stanza, to } in outgoing {
-        context.ports.send(DeliveryClass::for_entity_stanza(stanza), stanza, to);
+        let to = context.admitted_recipients(stanza, to);
+        context.ports.send(DeliveryClass::for_entity_stanza(stanza), stanza, &to);
     }
 }

@@ -1,15 +1,17 @@
-//! The first routing stage: applies the account's [filters](crate::hooks::Filter).
+//! Loads and applies the account's [filters](crate::hooks::Filter).
 
 use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
 use super::decide::select_sessions;
-use super::deliver::{bounce, reply};
+use super::deliver::bounce;
+use crate::api::account::Account;
+use crate::api::deployment::Deployment;
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, FilterDecision, RuleSet};
 use crate::data::store::StoreError;
 
-/// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.
-pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
+/// Loads what [`evaluate`] needs for a stanza. Returns `false` if that has failed and the stanza was bounced.
+pub(super) async fn prepare(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Boxed, because loading is rare and would otherwise enlarge the future of every event.
     if !context.account.has_current_rules(context.deployment.filter_count) {
         let may_continue = Box::pin(load_or_bounce(context, stanza)).await;
@@ -21,18 +23,34 @@ pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Directi
     if rules_use_roster && context.account.groups.is_none() {
         Box::pin(refresh_groups(context)).await;
     }
-    let Some(rules) = &context.account.filter_rules else { return true };
-    let decision = if direction == Direction::Inbound && rules.differs_by_session() {
+    true
+}
+
+/// The decision of the account's loaded rules on a stanza.
+pub(super) fn evaluate(context: &Context<'_>, direction: Direction, stanza: &Envelope) -> FilterDecision {
+    let Some(rules) = &context.account.filter_rules else { return FilterDecision::Pass };
+    if direction == Direction::Inbound && rules.differs_by_session() {
         evaluate_for_recipients(context, rules, stanza)
     } else {
         rules.evaluate(context.account, direction, stanza)
-    };
-    match decision {
-        FilterDecision::Pass => return true,
-        FilterDecision::Drop => {}
-        FilterDecision::Refuse(error) => reply(context, *error),
     }
-    false
+}
+
+/// Whether an account's rules are cached, and allow an inbound stanza for all of its sessions.
+pub(crate) fn cached_rules_allow(deployment: &Deployment, account: Option<&Account>, stanza: &Envelope) -> bool {
+    let filter_count = deployment.filter_count;
+    if filter_count == 0 {
+        return true;
+    }
+    // Without current rules in the cache, only the account's event can decide.
+    let Some(account) = account.filter(|account| account.has_current_rules(filter_count)) else { return false };
+    let Some(rules) = &account.filter_rules else { return true };
+    if rules.rules.is_empty() {
+        return true;
+    }
+    // The account's general rules must allow the stanza, and so must those of each resource that has its own.
+    rules.allows(account, Direction::Inbound, stanza)
+        && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza))
 }
 
 /// A stanza passes if one of the sessions that it goes to allows it. Without such sessions, the account's rules decide.
@@ -101,8 +119,8 @@ pub(crate) async fn try_load(context: &mut Context<'_>) {
     }
 }
 
-/// Loads and caches the rules of all filters, and whether any module watches the account's messages.
-pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+/// Reads the rules of all filters, with the roster and the groups if the rules use them.
+pub(super) async fn load_rules(context: &mut Context<'_>) -> Result<RuleSet, StoreError> {
     let mut all = Vec::new();
     for filter in &context.hooks.filters {
         all.extend(filter.load(context).await?);
@@ -112,6 +130,12 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
         context.roster().await?;
         rules.groups = groups::get_or_load(context).await?;
     }
+    Ok(rules)
+}
+
+/// Loads and caches the rules of all filters, and whether any module watches the account's messages.
+pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+    let rules = load_rules(context).await?;
     let mut is_watched = false;
     for watcher in &context.hooks.watchers {
         is_watched |= watcher.watches(context).await?;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
+use super::contact::Admitted;
 use super::decide::{
-    Destination, OfflineDecision, RecipientState, decide_offline, destination, is_stored, match_address,
-    may_wait_in_store, resolve_as_bare, select_recipients,
+    Destination, OfflineDecision, RecipientState, decide_offline, destination, is_from_known_room, is_stored,
+    match_address, may_wait_in_store, resolve_as_bare, select_recipients,
 };
 use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_id};
 use super::keys::{direct_message_key, notification_key, private_message_key};
@@ -22,13 +23,14 @@ use crate::api::hooks::{Context, Flow, InboundMessage, OutboundMessage};
 use crate::data::account_id::AccountId;
 use crate::data::audit;
 use crate::data::dedup::DedupHashes;
-use crate::data::host::DomainKind;
+
 use crate::data::ports::Sessions;
 use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
 
 /// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
-pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
+pub(crate) async fn handle_outbound(context: &mut Context<'_>, admitted: Admitted) {
+    let mut stanza = admitted.into_stanza();
     if stanza.to.is_none() {
         Arc::make_mut(&mut stanza).to = Some(context.account.jid.clone().into());
     }
@@ -75,15 +77,6 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
     copy::notify_sent(context, stanza).await;
     reply(context, error.clone());
     copy::notify_delivered(context, Arc::new(error), context.session.cloned().into_iter().collect()).await;
-}
-
-/// Whether a groupchat message comes from a local service, or from a room to which one of the sessions has sent
-/// presence. A message without a sender also counts as known.
-fn is_from_known_room(context: &Context<'_>, stanza: &Envelope, sessions: &Sessions) -> bool {
-    stanza.from.as_ref().is_none_or(|from| {
-        context.domain_kind(from.domain()) == Some(DomainKind::Service)
-            || sessions.iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == from.bare_str())
-    })
 }
 
 /// Routes a message that is addressed to the account, following RFC 6121 §8.

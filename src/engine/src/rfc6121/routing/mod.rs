@@ -2,7 +2,7 @@
 //!
 //! | stage | files | does |
 //! |---|---|---|
-//! | filter | `size`, `filter` | checks the size, and applies the account's filters |
+//! | filter | `size`, `contact`, `filter` | checks the size, and whether the sender may reach the recipient |
 //! | decide | `decide`, `rules`, `placement` | selects the sessions by RFC 6121 §8.5, and whether to store |
 //! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage |
 //! | deliver | `deliver`, `withdrawn` | fills the sessions' outboxes, and finds their deleted messages |
@@ -18,6 +18,7 @@
 //! | `submitted` | runs the sender's stages for a message that a command has submitted |
 //! | `repair` | corrects the message store after writes have failed |
 
+pub(crate) mod contact;
 pub(crate) mod copy;
 pub(crate) mod decide;
 pub(crate) mod deliver;

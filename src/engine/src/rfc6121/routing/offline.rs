@@ -10,6 +10,9 @@
 //! - a session reads more slowly than the flush: new messages from the same senders are stored behind them
 //! - the leader is lost during a flush: the next one asks the store before it delivers anything to the account
 //!
+//! A message that only the current sessions' own rules hide, such as an active privacy list, stays in the store. The
+//! flush looks at it again when a session becomes available or the rules change.
+//!
 //! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the
 //! meantime.
 //!
@@ -190,12 +193,11 @@ async fn flush_page(
     targets: &[SessionKey],
     page: &[StoredMessage],
 ) -> Result<bool, StoreError> {
-    let recipients_by_message = deliver_page(context, page);
+    let FlushedPage { recipients_by_message, flushed_ids } = deliver_page(context, page);
     if !context.ports.have_taken(targets, &recipients_by_message).await {
         return Ok(false);
     }
-    let ids: Vec<_> = page.iter().map(|message| message.id).collect();
-    context.remove_offline_messages(&ids).await?;
+    context.remove_offline_messages(&flushed_ids).await?;
     Ok(true)
 }
 
@@ -235,8 +237,16 @@ fn ensure_store_available(context: &Context<'_>) -> Result<(), StoreError> {
 /// database outage.
 fn schedule_flush(context: &mut Context<'_>) {
     let messages = &context.account.message_store;
-    if (messages.offline_count() > 0 || !messages.is_loaded()) && !is_flush_suspended(context) {
+    if (messages.flushable_count() > 0 || !messages.is_loaded()) && !is_flush_suspended(context) {
         flush_later(context, Vec::new());
+    }
+}
+
+/// Schedules a flush of the messages that the sessions' former rules have hidden.
+pub(crate) fn rules_changed(context: &mut Context<'_>) {
+    let had_hidden_messages = context.account.message_store.forget_hidden_messages();
+    if had_hidden_messages {
+        schedule_flush(context);
     }
 }
 
@@ -379,6 +389,7 @@ pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session
     }
     // This step comes first, because it works without the database.
     copy_detached_sessions_messages(context, session).await;
+    context.account.message_store.forget_hidden_messages();
     let flush = async {
         load_state_if_available(context).await?;
         if context.account.message_store.offline_count() > 0 && !is_flush_suspended(context) {
@@ -458,21 +469,35 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
     stanza
 }
 
-/// Delivers each offline message to its recipients. Returns, for each message, the sessions that get it.
-fn deliver_page(context: &Context<'_>, page: &[StoredMessage]) -> Vec<Vec<SessionKey>> {
+/// The outcome of [`deliver_page`]. It leaves out the messages that the sessions' own rules hide.
+#[derive(Default)]
+struct FlushedPage {
+    /// For each message, the sessions that get it.
+    recipients_by_message: Vec<Vec<SessionKey>>,
+    flushed_ids: Vec<StoredId>,
+}
+
+/// Delivers each offline message to its recipients.
+fn deliver_page(context: &Context<'_>, page: &[StoredMessage]) -> FlushedPage {
     let only_session = None;
-    let mut recipients_by_message = Vec::with_capacity(page.len());
+    let mut flushed = FlushedPage::default();
     for message in page {
-        let recipients = deliver_stored(context, message, only_session);
-        recipients_by_message.push(recipients);
+        if let Some(recipients) = deliver_stored(context, message, only_session) {
+            flushed.recipients_by_message.push(recipients);
+            flushed.flushed_ids.push(message.id);
+        }
     }
-    recipients_by_message
+    flushed
 }
 
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get
-/// it.
-fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) = context.parse_offline_message(message) else { return Vec::new() };
+/// it, or `None` if the message must stay in the store.
+fn deliver_stored(
+    context: &Context<'_>,
+    message: &StoredMessage,
+    only_session: Option<&Session>,
+) -> Option<Vec<SessionKey>> {
+    let Some(mut stanza) = context.parse_offline_message(message) else { return Some(Vec::new()) };
     // The stored entry is about to be deleted, so attach its deduplication key for the sessions to recognise a
     // retransmission.
     if !message.archived
@@ -480,7 +505,10 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
     {
         stanza.set_dedup_origin(origin as u64);
     }
-    let (_, mut recipients) = select_recipients(context, &stanza);
+    let (action, mut recipients) = select_recipients(context, &stanza);
+    if action == DeliveryAction::StoreOffline {
+        return None;
+    }
     recipients.retain(|it| context.session_may_receive(it, &stanza));
     let mut stanza = Arc::new(stanza);
     if let Some(session) = only_session {
@@ -488,7 +516,7 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
         recipients.retain(|recipient| recipient.key == session.key);
     }
     deliver(context, &recipients, stanza);
-    recipients.iter().map(|recipient| recipient.key).collect()
+    Some(recipients.iter().map(|recipient| recipient.key).collect())
 }
 
 /// The archived entries among `ids`.
@@ -528,6 +556,7 @@ pub(crate) async fn resend_stored_messages(
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.load_former_names().await?;
     let mut query = StoredQuery::oldest(View::Waiting, PAGE_SIZE);
+    let mut hidden_count = 0;
     loop {
         let recipients = context.sessions().into_iter().filter(|session| session.accepts_messages());
         let recipients: Vec<_> = recipients.map(|session| session.key).collect();
@@ -538,21 +567,25 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
         let mut page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE_SIZE as usize;
         let is_truncated = truncate_page(&mut page);
-        let recipients_by_message = deliver_page(context, &page);
-        let ids: Vec<_> = page.iter().map(|message| message.id).collect();
-        let (Some(from), Some(up_to)) = (ids.first().copied(), ids.last().copied()) else { break };
+        let FlushedPage { recipients_by_message, flushed_ids } = deliver_page(context, &page);
+        let (Some(first), Some(last)) = (page.first(), page.last()) else { break };
         if !context.ports.have_taken(&recipients, &recipients_by_message).await {
             flush_later(context, recipients_by_message);
             return Ok(());
         }
-        context.write(vec![Change::LogSettle { from, up_to }]).await?;
-        context.account.message_store.mark_flushed(&ids);
+        if flushed_ids.len() == page.len() {
+            context.write(vec![Change::LogSettle { from: first.id, up_to: last.id }]).await?;
+            context.account.message_store.mark_flushed(&flushed_ids);
+        } else {
+            context.remove_offline_messages(&flushed_ids).await?;
+            hidden_count += (page.len() - flushed_ids.len()) as u64;
+        }
         if is_last && !is_truncated {
             break;
         }
-        query.after = Some(up_to);
+        query.after = Some(last.id);
     }
-    context.account.message_store.reset_offline_count();
+    context.account.message_store.finish_flush(hidden_count);
     Ok(())
 }
 

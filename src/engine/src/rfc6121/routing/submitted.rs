@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError};
 
-use super::{filter, store};
+use super::{contact, filter, store};
 use crate::api::hooks::{Context, Direction, FilterDecision, Flow, OutboundMessage};
 use crate::data::submission;
 
@@ -20,15 +20,14 @@ impl Context<'_> {
         if !self.account.has_current_rules(self.deployment.filter_count) {
             filter::load(self).await?;
         }
-        let rules = self.account.filter_rules.as_ref();
-        match rules.map(|rules| rules.evaluate(self.account, Direction::Outbound, &message)) {
-            None | Some(FilterDecision::Pass) => {}
-            Some(FilterDecision::Drop) => return Err(Condition::NotAcceptable.into()),
-            Some(FilterDecision::Refuse(bounce)) => {
-                return Err(StanzaError::from_element(&submission::refusal(&bounce)));
-            }
+        let mut message = Arc::new(message);
+        match contact::decide(self, Direction::Outbound, &mut message).await {
+            FilterDecision::Pass => {}
+            FilterDecision::Drop => return Err(Condition::NotAcceptable.into()),
+            FilterDecision::Refuse(bounce) => return Err(StanzaError::from_element(&submission::refusal(&bounce))),
         }
-        let mut event = OutboundMessage { stanza: Arc::new(message), archived: false };
+
+        let mut event = OutboundMessage { stanza: message, archived: false };
         let hook_point = &self.hooks.outbound_message;
         match hook_point.run(self, &mut event).await {
             Flow::Continue => {

@@ -3,7 +3,7 @@
 key-modules-access_lists-enabled = Zugriffslisten anwenden
     .help = Die beiden Listen gelten für alle Benutzer der Domain.
 key-modules-access_lists-blocked = Gesperrte Adressen und Domains
-    .help = Benutzer können mit ihnen keine Nachrichten austauschen. Subdomains sind eingeschlossen.
+    .help = Sie und die Benutzer können einander nicht erreichen. Subdomains sind eingeschlossen.
     .words = blacklist
 key-modules-access_lists-allowed = Erlaubte Adressen und Domains
     .help = Wenn nicht leer, sind außerhalb der Domain nur diese erreichbar.

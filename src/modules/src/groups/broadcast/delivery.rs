@@ -2,7 +2,8 @@
 //! restart.
 //!
 //! Each copy is [submitted](vesta_engine::submission) in the sender's name, so it is filtered, stored and pushed like a
-//! direct message. Its id comes from the original, so the recipients of a repeated batch deduplicate it.
+//! direct message. It is submitted under an id that is unique to the broadcast and the member, so the recipients of a
+//! repeated batch deduplicate it. It is delivered with the sender's id, so that a retraction or a correction finds it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use vesta_engine::hooks::{Context, IqAnswer};
 use vesta_engine::roster::Audience;
 use vesta_engine::shard_request::{Encoded, ShardRequest, Text};
 use vesta_engine::store::Change;
-use vesta_engine::submission::{ID_PREFIX, Step, parse_refusal, to_text};
+use vesta_engine::submission::{DELIVERED_ID_ATTRIBUTE, ID_PREFIX, Step, parse_refusal, to_text};
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_management::{CommandContext, Declarations, coded};
 use vesta_xmpp::stanza_error::Condition;
@@ -219,19 +220,24 @@ impl Progress {
         if member.as_str() == self.sender.as_str() {
             return Outcome::Delivered;
         }
+        if !context.admits(member) || !context.admits_pair(&self.sender, member) {
+            return Outcome::Missed;
+        }
         let Decision::Pass(message) = context.filter_relayed_stanza(message.clone(), member) else {
             return Outcome::Missed;
         };
         let hash = hash_name(&format!("{} {member}", self.id));
-        let id = Some([ID_PREFIX, &hash].concat().into());
-        let copy = Envelope { id, to: None, ..Arc::unwrap_or_clone(message) };
+        let submitted_id: Box<str> = [ID_PREFIX, &hash].concat().into();
+        let delivered_id = message.id.clone().unwrap_or_else(|| submitted_id.clone());
+        let copy = Envelope { id: Some(delivered_id.clone()), to: None, ..Arc::unwrap_or_clone(message) };
         if !context.routes.is_host(member.domain()) {
             context.send(DeliveryClass::Durable, copy, std::slice::from_ref(member));
             // Nothing confirms a copy to another domain, so it counts as delivered if there is a route.
             let has_route = context.domain_kind(member.domain()).is_some();
             return if has_route { Outcome::Delivered } else { Outcome::Missed };
         }
-        let request = Step::Deliver.request(&copy.with_to(member.clone()));
+        let submitted = Envelope { id: Some(submitted_id), ..copy.with_to(member.clone()) };
+        let request = Step::Deliver.request(&submitted).with(DELIVERED_ID_ATTRIBUTE, &*delivered_id);
         let Ok(response) = context.send_admin_iq(&member.to_bare(), request).await else { return Outcome::Unknown };
         let is_refused = response.is_some_and(|it| parse_refusal(&it).is_some());
         if is_refused { Outcome::Missed } else { Outcome::Delivered }

@@ -9,7 +9,7 @@ use vesta_engine::ClusterFeature;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
 use vesta_engine::store::Change;
-use vesta_engine::{DomainKind, StoreError};
+use vesta_engine::{ContactPermit, DomainKind, StoreError};
 use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
@@ -49,7 +49,7 @@ pub(super) async fn check(
     context: &Context<'_>,
     policy: SubscribeOthers,
     request: &Request<'_>,
-) -> Result<(), StanzaError> {
+) -> Result<ContactPermit, StanzaError> {
     let Request { requester, account, .. } = request;
     // Normally the requester must be a contact of the account. The policy `Local` waives that among the host's own
     // users, except for guests, on a host that filters strangers, and for an account that has left this room before.
@@ -62,13 +62,11 @@ pub(super) async fn check(
         && context.routes.is_host(account.domain())
         && rules_allow_invitation(context, request)
         && account_exists(context, account).await?
-        && (needs_no_contact || context.contacts_of(account).await?.contains(requester))
-        && context.would_receive(account, &message_from(Jid::clone(requester))).await?;
-    if !is_allowed {
-        return Err(StanzaError::new(Condition::Forbidden)
-            .with_text("You cannot subscribe this user. Send an invitation instead."));
-    }
-    Ok(())
+        && (needs_no_contact || context.contacts_of(account).await?.contains(requester));
+    let permit = if is_allowed { context.may_contact(requester, account).await? } else { None };
+    permit.ok_or_else(|| {
+        StanzaError::new(Condition::Forbidden).with_text("You cannot subscribe this user. Send an invitation instead.")
+    })
 }
 
 /// The operator's rules see the request as an invitation from the moderator.

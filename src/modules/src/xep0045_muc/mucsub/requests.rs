@@ -1,9 +1,8 @@
 //! Handles MUC/Sub requests, and makes the checks for which a room needs the store.
 
-use vesta_engine::ClusterFeature;
-use vesta_engine::DomainKind;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
+use vesta_engine::{ClusterFeature, ContactPermit, DomainKind};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, PresenceType, StanzaError, StanzaType};
 
@@ -53,18 +52,21 @@ async fn subscribe(
     let account_id = context.account_id(&request.account).await?;
     let mut subscription = room.authorize_subscription(&request, account_id, context.now())?;
     let is_new_subscriber = room.subscribers.get(&request.account).is_none();
-    if is_new_subscriber {
+    let permit = if is_new_subscriber {
         let is_imposed = !request.is_own() && consent::is_waived(context, room, &request).await?;
-        check_new_subscriber(context, room, &request, is_imposed).await?;
+        let permit = check_new_subscriber(context, room, &request, is_imposed).await?;
         // The subscription records the moderator, so that the user can end it by blocking that moderator.
         let is_by_moderator = !request.is_own() && !is_imposed;
         if is_by_moderator {
             subscription.added_by = Some(context.account_id(&from.to_bare()).await?);
         }
         context.count_event(MODULE_NAME, "subscribed", 1);
-    }
+        permit
+    } else {
+        permit_without_consent(context, &request.account).await?
+    };
     let result = element("subscribe", None, Some(&subscription.nick), subscription.nodes);
-    Ok((room.subscribe(request.account, subscription), result))
+    Ok((room.subscribe(&permit, subscription), result))
 }
 
 /// Checks the address, consent and limits of a new subscriber. `is_imposed` means that an administrator subscribes
@@ -74,15 +76,13 @@ async fn check_new_subscriber(
     room: &Room,
     request: &Request<'_>,
     is_imposed: bool,
-) -> Result<(), StanzaError> {
+) -> Result<ContactPermit, StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     // An older router that leads the room would neither serve its subscriptions nor end them.
     if !context.all_routers_support(ClusterFeature::Feeds) {
         return refused("Subscriptions are possible once all routers are upgraded.");
     }
-    if !context.hooks.admits(&request.account) {
-        return refused("The server blocks this address.");
-    }
+    let mut permit = permit_without_consent(context, &request.account).await?;
     match context.domain_kind(request.account.domain()) {
         None => return refused("This server has no route to the subscriber's domain."),
         Some(DomainKind::Service) => return refused("A room or another service cannot be a subscriber."),
@@ -97,7 +97,7 @@ async fn check_new_subscriber(
 
     let is_by_moderator = !request.is_own() && !is_imposed;
     if is_by_moderator {
-        consent::check(context, settings.subscribe_others, request).await?;
+        permit = consent::check(context, settings.subscribe_others, request).await?;
         // Other users must not be able to use up an account's quota.
         limit = limit.div_ceil(2);
     }
@@ -109,7 +109,13 @@ async fn check_new_subscriber(
         let text = format!("{} has reached the limit of {limit} subscriptions.", request.account);
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
-    Ok(())
+    Ok(permit)
+}
+
+/// The permit for a user who has asked for the subscription, or whom an administrator subscribes.
+async fn permit_without_consent(context: &Context<'_>, account: &BareJid) -> Result<ContactPermit, StanzaError> {
+    let permit = context.may_contact(account, account).await?;
+    permit.ok_or_else(|| StanzaError::new(Condition::NotAcceptable).with_text("The server blocks this address."))
 }
 
 /// A rule that keeps a user from joining the room also prevents a subscription.

@@ -28,7 +28,7 @@ impl MucService {
         // A review also removes former administrators, and the users whom the host's address policies no longer admit.
         if room.subscribers.needs_review {
             effects = effects.merge(room.review_administrators());
-            effects = effects.merge(room.remove_unless(|user| context.hooks.admits(user)));
+            effects = effects.merge(room.remove_unless(|user| context.admits(user)));
         }
         mucsub::requests::review(context, room, &mut effects).await?;
         Ok(effects)

@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use vesta_engine::StoreError;
 use vesta_engine::extension::{Decision, relay_targets};
 use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
+use vesta_engine::{ClusterFeature, StoreError, relayed};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -47,20 +47,31 @@ pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envel
     Decision::Pass(filtered)
 }
 
-/// Whether the user behind `nick` blocks the real sender of a private message, or of a request such as a call. Only
-/// messages and IQs of type `set` are checked.
-pub(super) async fn is_blocked(
+/// Lets the user behind `nick` filter a private message, or a request such as a call, by its real sender. `effects`
+/// relay that stanza. A blocked stanza is dropped silently, because an error would tell the sender who is behind the
+/// nickname.
+pub(super) async fn guard_recipient(
     context: &Context<'_>,
     room: &Room,
     nick: &str,
     stanza: &Envelope,
-) -> Result<bool, StoreError> {
-    let is_checked = matches!(stanza.kind, StanzaType::Message(_) | StanzaType::Iq(IqType::Set));
-    if !is_checked {
-        return Ok(false);
+    mut effects: Effects,
+) -> Result<Effects, StoreError> {
+    if !relayed::can_name_sender(stanza.kind) {
+        return Ok(effects);
     }
-    let Some(recipient) = room.participant_by_nick(nick).map(|it| it.jid.clone()) else { return Ok(false) };
-    Ok(!context.would_receive(&recipient, stanza).await?)
+    let recipient = room.participant_by_nick(nick).map(|it| it.jid.clone());
+    let (Some(sender), Some(recipient)) = (&stanza.from, recipient) else { return Ok(effects) };
+
+    // Only the recipient's shard knows the privacy lists that the sessions have made active.
+    if context.routes.is_host(recipient.domain()) && context.all_routers_support(ClusterFeature::RelayedSenders) {
+        for outgoing in &mut effects.outgoing_stanzas {
+            relayed::name_sender(Arc::make_mut(&mut outgoing.stanza), sender);
+        }
+        return Ok(effects);
+    }
+    let is_accepted = context.would_receive(&recipient, stanza).await?;
+    Ok(if is_accepted { effects } else { Effects::default() })
 }
 
 /// Relays a request or a response from one occupant to another. A response whose id matches no session of the

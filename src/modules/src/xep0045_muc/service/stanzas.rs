@@ -86,14 +86,13 @@ impl MucService {
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
         // The occupant to whom a private message or an IQ is relayed may block the sender.
-        let may_be_blocked = handled.is_ok() && !is_presence && !stanza.kind.is_error();
-        if may_be_blocked && let Some(nick) = nick {
-            match Box::pin(relay::is_blocked(context, &room, &nick, stanza)).await {
-                Ok(false) => {}
-                // The stanza is dropped silently, because an error would tell the sender who is behind the nickname.
-                Ok(true) => handled = Ok(Effects::default()),
-                Err(error) => handled = Err(error.into()),
-            }
+        if !is_presence && let Some(nick) = nick {
+            handled = match handled {
+                Ok(effects) => {
+                    Box::pin(relay::guard_recipient(context, &room, &nick, stanza, effects)).await.map_err(Into::into)
+                }
+                Err(error) => Err(error),
+            };
         }
         if is_presence
             && handled.is_ok()

@@ -1,5 +1,6 @@
 //! Filters an account's stanzas by its privacy lists (XEP-0016 §2.2). A session uses the list that it has chosen as its
-//! *active* list, or else the account's *default* list. In a list, the first matching rule decides.
+//! *active* list, or else the account's *default* list. In a list, the first matching rule decides. The default list's
+//! blocks (XEP-0191) hold whichever list is active.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use vesta_xmpp::payload::roster::{Item, Subscription};
 use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaType};
 
 use super::{ACTIVE_LIST_SLOT, PrivacyLists, Rule, Target};
+use crate::xep0163_pep::is_personal_event;
 use crate::xep0191_blocking::{Traffic, decide, traffic_of};
 
 /// The name of a session's active list. `None` if the session uses the default list.
@@ -28,15 +30,14 @@ struct IndexedList {
 }
 
 impl IndexedList {
-    fn new<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Self {
+    fn new(rules: &[Rule]) -> Self {
         let mut list = Self::default();
-        // The rules are numbered anew, because they may come from two lists whose orders overlap.
-        for (order, rule) in (0..).zip(rules) {
+        for rule in rules {
             let rules = match rule.address() {
                 Some(address) => list.by_address.entry(address.clone()).or_default(),
                 None => &mut list.others,
             };
-            rules.push(Rule { order, ..rule.clone() });
+            rules.push(rule.clone());
         }
         list
     }
@@ -48,15 +49,7 @@ fn list_of_session(lists: &PrivacyLists, session: &Session) -> Option<IndexedLis
     if lists.default.as_deref() == Some(name) {
         return None;
     }
-    let rules = lists.by_name.get(name)?;
-    // A user who becomes invisible (XEP-0126) does not mean to unblock anybody. So a list that only governs outgoing
-    // presence is preceded by the default list's blocks.
-    let is_for_invisibility = rules.iter().all(|rule| rule.traffic == [Traffic::PresenceOut]);
-    if !is_for_invisibility {
-        return Some(IndexedList::new(rules));
-    }
-    let blocks = lists.default_rules().iter().filter(|rule| rule.blocked_address().is_some());
-    Some(IndexedList::new(blocks.chain(rules)))
+    Some(IndexedList::new(lists.by_name.get(name)?))
 }
 
 /// The lists that an account and its sessions use.
@@ -86,12 +79,34 @@ impl PrivacyRules {
         self.by_resource.values().chain([&self.default])
     }
 
-    /// Whether the first matching rule denies the stanza, in the list of the session in `scope` or else the default
-    /// list.
+    /// Whether the lists deny a stanza, for the session in `scope` or else for the account.
     fn denies(&self, scope: Option<FilterScope<'_>>, direction: Direction, peer: &Jid, stanza: &Envelope) -> bool {
-        let list = scope.and_then(|it| self.by_resource.get(it.resource?)).unwrap_or(&self.default);
-        let contact = LazyCell::new(|| scope.map_or_else(|| Item::new(peer.clone()), |it| it.contact(peer)));
         let traffic = traffic_of(direction, stanza);
+        let denying_rule = |list, traffic| self.first_match(list, scope, traffic, peer, stanza).filter(|it| !it.allows);
+
+        if direction == Direction::Outbound && is_personal_event(stanza) {
+            // An event belongs to no session. It is kept from those whom any list hides the user's presence from,
+            // except by a rule that makes the user invisible to everyone.
+            let hides_presence = |list| denying_rule(list, traffic).is_some_and(|it| it.target != Target::Everyone);
+            return self.lists().any(hides_presence) || denying_rule(&self.default, Traffic::Other).is_some();
+        }
+        let by_default = denying_rule(&self.default, traffic);
+        let Some(active) = scope.and_then(|it| self.by_resource.get(it.resource?)) else { return by_default.is_some() };
+        let is_blocked = by_default.is_some_and(|rule| rule.blocked_address().is_some());
+        is_blocked || denying_rule(active, traffic).is_some()
+    }
+
+    /// The first rule of a list that matches this kind of traffic with `peer`.
+    fn first_match<'list>(
+        &self,
+        list: &'list IndexedList,
+        scope: Option<FilterScope<'_>>,
+        traffic: Traffic,
+        peer: &Jid,
+        stanza: &Envelope,
+    ) -> Option<&'list Rule> {
+        let contact = LazyCell::new(|| scope.map_or_else(|| Item::new(peer.clone()), |it| it.contact(peer)));
+
         // Some traffic is denied only by a rule that names the peer's address: presence to and from a local service,
         // a local service's IQ responses, and presence to an external full JID without a subscription, such as an
         // occupant JID in a remote room.
@@ -115,8 +130,7 @@ impl PrivacyRules {
         let named =
             [peer.as_str(), peer.bare_str(), peer.domain()].map(|it| list.by_address.get(it)?.iter().find(matches));
         let other = list.others.iter().find(matches).filter(|it| it.allows || !is_exempt());
-        let first_match = named.into_iter().flatten().chain(other).min_by_key(|rule| rule.order);
-        first_match.is_some_and(|rule| !rule.allows)
+        named.into_iter().flatten().chain(other).min_by_key(|rule| rule.order)
     }
 }
 
@@ -136,7 +150,7 @@ impl Rules for PrivacyRules {
     }
 
     fn uses_roster(&self) -> bool {
-        // Rules for a group or a subscription state read the roster. So does the exemption in `denies`, which any
+        // Rules for a group or a subscription state read the roster. So does the exemption in `first_match`, which any
         // denying rule without an address can reach.
         self.lists().flat_map(|it| &it.others).any(|it| !it.allows || it.target != Target::Everyone)
     }

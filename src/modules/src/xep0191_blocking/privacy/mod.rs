@@ -34,5 +34,5 @@ pub(super) const SPEC: Spec = Spec {
     version: "1.7",
     status: Status::Partial,
     since: "0.1.3",
-    note: "deviation: an invisible session keeps the account's blocks, and can still join rooms",
+    note: "deviation: an active list keeps the account's blocks, and an invisible session can still join rooms",
 };

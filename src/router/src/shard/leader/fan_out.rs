@@ -16,7 +16,7 @@ use std::sync::Arc;
 use smallvec::{SmallVec, smallvec};
 use vesta_engine::feed::direct_previous_id;
 use vesta_engine::hooks::Activity;
-use vesta_engine::{Account, Session, SessionKey, StoreError};
+use vesta_engine::{Account, Session, SessionKey, StoreError, relayed};
 use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::hash::HashSet;
@@ -147,6 +147,9 @@ impl ShardLeader {
         let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut queued: SmallVec<[Jid; 4]> = SmallVec::new();
         let needs_gap_check = self.needs_gap_check(stanza);
+        // No client may see the sender that a service has named. The copies for the accounts' queues keep the name.
+        let mut for_sessions = stanza.clone();
+        let relayed_sender = relayed::take_sender(self.router.engine().routes(), &mut for_sessions);
         for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
             if matches!(targets, DeliveryTargets::None) {
                 continue;
@@ -156,14 +159,14 @@ impl ShardLeader {
             let needs_queue = needs_gap_check || (!recipient.is_full() && self.is_catching_up(recipient));
             if !needs_queue
                 && let DeliveryTargets::Sessions(keys) = targets
-                && self.may_bypass_queue(recipient, &keys, stanza)
+                && self.may_bypass_queue(recipient, &keys, &for_sessions, relayed_sender.as_ref())
             {
                 direct.extend(keys);
             } else {
                 queued.push(recipient.clone());
             }
         }
-        let is_leading = self.deliver(&direct, stanza, guard);
+        let is_leading = self.deliver(&direct, &for_sessions, guard);
         if !is_leading {
             return Err(NotLeading);
         }
@@ -219,7 +222,13 @@ impl ShardLeader {
 
     /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and
     /// no module has to see it.
-    fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
+    fn may_bypass_queue(
+        &self,
+        recipient: &Jid,
+        sessions: &[SessionKey],
+        stanza: &Envelope,
+        relayed_sender: Option<&Jid>,
+    ) -> bool {
         // A known duplicate bypasses the queue, because the outbox skips it. In the queue, a module that watches the
         // account would send a push notification for it.
         if let [only_session] = sessions
@@ -245,7 +254,7 @@ impl ShardLeader {
         let mut is_watched = false;
         let is_admitted = self.queues.may_bypass_queue(recipient.bare_str(), |account| {
             is_watched = engine.watches_broadcast(account, stanza);
-            engine.admits_broadcast(account, stanza)
+            engine.admits_broadcast_to(recipient, account, stanza, relayed_sender)
         });
         if !is_admitted {
             return false;

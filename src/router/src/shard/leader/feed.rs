@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use tokio::sync::Semaphore;
 use vesta_engine::feed::has_visible_content;
 use vesta_engine::hooks::Activity;
-use vesta_engine::{Session, SessionKey};
+use vesta_engine::{Account, Session, SessionKey};
 use vesta_xmpp::{Envelope, Jid};
 
 use super::{AccountEvent, NotLeading, ShardLeader};
@@ -100,8 +100,10 @@ impl ShardLeader {
     /// session keeps up and has the feed's previous message.
     fn may_deliver_directly(&self, session: &Session, stanza: &Envelope) -> bool {
         let engine = self.router.engine();
-        self.queues.may_bypass_queue(session.jid.bare_str(), |account| engine.admits_broadcast(account, stanza))
-            && self.delivery.is_ready_for(session.key, stanza)
+        let relayed_sender = None;
+        let admits =
+            |account: Option<&Account>| engine.admits_broadcast_to(&session.jid, account, stanza, relayed_sender);
+        self.queues.may_bypass_queue(session.jid.bare_str(), admits) && self.delivery.is_ready_for(session.key, stanza)
     }
 
     /// Queues a feed message for the modules that may watch these accounts, except the accounts that are `is_notified`.

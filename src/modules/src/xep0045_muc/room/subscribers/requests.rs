@@ -1,8 +1,8 @@
 //! The rules for subscribing, unsubscribing and listing subscribers.
 
-use vesta_engine::Timestamp;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::{ContactPermit, Timestamp};
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, StanzaError};
@@ -132,13 +132,14 @@ impl Room {
     }
 
     /// Stores a subscription that [`Room::authorize_subscription`] has returned.
-    pub(crate) fn subscribe(&mut self, account: BareJid, subscription: Subscription) -> Effects {
+    pub(crate) fn subscribe(&mut self, permit: &ContactPermit, subscription: Subscription) -> Effects {
+        let account = permit.user();
         let mut effects = Effects::default();
         let nick = subscription.nick.clone();
-        let is_new = self.subscribers.get(&account).is_none();
+        let is_new = self.subscribers.get(account).is_none();
         self.put_subscription(account.clone(), subscription, &mut effects);
         if is_new {
-            self.notify_of_subscription("subscribe", &account, &nick, &mut effects);
+            self.notify_of_subscription("subscribe", account, &nick, &mut effects);
         }
         effects
     }

@@ -1,0 +1,152 @@
+//! Address policies: the operator's decision with whom a virtual host and its services exchange stanzas.
+//!
+//! A stanza between two virtual hosts needs the consent of both. So either end can check it, and a stanza that is
+//! already on its way when a policy changes is stopped by its recipient.
+
+use std::borrow::Cow;
+
+use vesta_xmpp::{Envelope, Jid, MessageType, PresenceType, StanzaType};
+
+use super::context::Context;
+use super::deployment::Deployment;
+use super::filter::Direction;
+use crate::data::host::DomainKind;
+use crate::data::relayed::mediated_sender;
+
+/// Decides with whom a whole virtual host and its services exchange stanzas.
+pub trait AddressPolicy: Send + Sync {
+    /// Whether `host` admits the address, which may be one of its own.
+    fn admits(&self, host: &str, address: &Jid) -> bool;
+
+    /// A further condition for an *outsider*: an address that is neither at `host` nor below it. Another virtual host
+    /// is an outsider even if its name is a subdomain.
+    fn admits_outsider(&self, _host: &str, _address: &Jid) -> bool {
+        true
+    }
+}
+
+/// The decision of all address policies on a stanza.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PolicyDecision {
+    Allow,
+    /// The stanza leaves a room or ends a subscription, which must stay possible. It may carry no text.
+    AllowWithoutContent,
+    Deny,
+}
+
+impl Deployment {
+    /// Whether the hosts at both ends let `sender` reach `recipient`.
+    pub(crate) fn admits_pair(&self, sender: &Jid, recipient: &Jid) -> bool {
+        if !self.has_address_policies {
+            return true;
+        }
+        let is_within_account = sender.bare_str() == recipient.bare_str();
+        let is_with_own_server = sender.as_str() == recipient.domain() || recipient.as_str() == sender.domain();
+        if is_within_account || is_with_own_server {
+            return true;
+        }
+        // A host's own notices, such as spam reports, go to addresses that an administrator has chosen.
+        let is_notice = sender.is_domain() && self.routes.is_host(sender.domain());
+        (is_notice || self.host_admits(sender, recipient)) && self.host_admits(recipient, sender)
+    }
+
+    /// Whether the host that `own` belongs to lets that address and `peer` exchange stanzas.
+    fn host_admits(&self, own: &Jid, peer: &Jid) -> bool {
+        let Some(hooks) = self.hooks_for(own.domain()) else { return true };
+        if hooks.address_policies.is_empty() {
+            return true;
+        }
+        let host = hooks.host().domain.as_str();
+        let is_shared = |address: &Jid| self.services.get(address.domain()).is_some_and(|it| it.service.is_shared());
+        let is_outsider = self.nearest_host(peer.domain()) != Some(host) && !is_shared(own) && !is_shared(peer);
+        hooks.address_policies.iter().all(|policy| {
+            policy.admits(host, own)
+                && policy.admits(host, peer)
+                && (!is_outsider || policy.admits_outsider(host, peer))
+        })
+    }
+
+    /// The virtual host that has `domain` or its closest parent domain, as its name or as a service.
+    fn nearest_host(&self, mut domain: &str) -> Option<&str> {
+        loop {
+            if let Some(hooks) = self.hooks_for(domain) {
+                return Some(&hooks.host().domain);
+            }
+            let (_label, parent) = domain.split_once('.')?;
+            domain = parent;
+        }
+    }
+
+    /// Decides on a stanza that the account or service entity `own` exchanges with `peer`.
+    pub(crate) fn decide_by_policies(
+        &self,
+        own: &Jid,
+        direction: Direction,
+        peer: Option<&Jid>,
+        stanza: &Envelope,
+    ) -> PolicyDecision {
+        use PresenceType::{Unavailable, Unsubscribe, Unsubscribed};
+
+        if !self.has_address_policies {
+            return PolicyDecision::Allow;
+        }
+        let Some(peer) = peer else { return PolicyDecision::Allow };
+        let (sender, recipient) = match direction {
+            Direction::Inbound => (peer, own),
+            Direction::Outbound => (own, peer),
+        };
+        let is_admitted = self.admits_pair(sender, recipient)
+            && mediated_sender(stanza).is_none_or(|inviter| self.admits_pair(&inviter, recipient));
+        if is_admitted {
+            return PolicyDecision::Allow;
+        }
+        match (direction, stanza.kind, self.routes.kind(peer.domain())) {
+            // The operator has configured the component, and may have given it privileges or namespaces.
+            (_, StanzaType::Iq(_), Some(DomainKind::Component)) => PolicyDecision::Allow,
+            // A room tells an occupant whom it no longer admits that they are removed.
+            (Direction::Inbound, StanzaType::Presence(Unavailable), Some(DomainKind::Service)) => PolicyDecision::Allow,
+            (Direction::Outbound, StanzaType::Presence(Unavailable), _) if peer.is_full() => {
+                PolicyDecision::AllowWithoutContent
+            }
+            (Direction::Outbound, StanzaType::Presence(Unsubscribe | Unsubscribed), _) => {
+                PolicyDecision::AllowWithoutContent
+            }
+            _ => PolicyDecision::Deny,
+        }
+    }
+}
+
+impl Context<'_> {
+    /// Whether the [address policies](AddressPolicy) let the context's account or service entity reach `address`.
+    pub fn admits(&self, address: &Jid) -> bool {
+        self.admits_pair(&self.account.jid, address)
+    }
+
+    /// Whether the [address policies](AddressPolicy) of the hosts at both ends let `sender` reach `recipient`.
+    pub fn admits_pair(&self, sender: &Jid, recipient: &Jid) -> bool {
+        self.deployment.admits_pair(sender, recipient)
+    }
+
+    /// Decides on a stanza to or from the context's account or service entity.
+    pub(crate) fn decide_by_policies(&self, direction: Direction, stanza: &Envelope) -> PolicyDecision {
+        let peer = match direction {
+            Direction::Inbound => stanza.from.as_ref(),
+            Direction::Outbound => stanza.to.as_ref(),
+        };
+        self.deployment.decide_by_policies(&self.account.jid, direction, peer, stanza)
+    }
+
+    /// Those of `to` whom a module's message may reach. Other stanzas keep all recipients: they are responses, or go to
+    /// a room's occupants, whom the room has admitted.
+    pub(crate) fn admitted_recipients<'to>(&self, stanza: &Envelope, to: &'to [Jid]) -> Cow<'to, [Jid]> {
+        use MessageType::{Chat, Headline, Normal};
+
+        let is_checked = matches!(stanza.kind, StanzaType::Message(Chat | Normal | Headline));
+        if !self.deployment.has_address_policies || !is_checked {
+            return Cow::Borrowed(to);
+        }
+        let senders = Vec::from_iter(stanza.from.clone().into_iter().chain(mediated_sender(stanza)));
+        let is_admitted = |recipient: &&Jid| senders.iter().all(|sender| self.admits_pair(sender, recipient));
+        to.iter().filter(is_admitted).cloned().collect()
+    }
+}
