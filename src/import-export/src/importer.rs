@@ -23,6 +23,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType, ns};
 use crate::ItemKind;
 use crate::duplicates::RecentRows;
 use crate::inherited_names::InheritedNames;
+use crate::locks::LockEnds;
 use crate::rename::{RenameMap, Renames};
 use crate::writer::{Batch, BatchWriter};
 use crate::xml::{self, SkipReason};
@@ -139,6 +140,7 @@ pub struct Importer {
     /// The rename map, until [`Importer::plan_renames`] turns it into `renames`.
     pub(crate) rename_map: Option<RenameMap>,
     pub(crate) renames: Renames,
+    pub(crate) lock_ends: LockEnds,
     recent_rows: RecentRows,
     batch: Batch,
     batch_bytes: usize,
@@ -212,6 +214,7 @@ impl Importer {
             inherited_names,
             rename_map: None,
             renames: Renames::None,
+            lock_ends: LockEnds::new(),
             recent_rows: RecentRows::default(),
             batch: Default::default(),
             batch_bytes: Default::default(),
@@ -437,6 +440,7 @@ impl Importer {
 
     /// Writes the remaining rows, and marks the accounts as complete.
     pub fn finish(mut self) -> Result<Report> {
+        self.add_lock_ends()?;
         self.flush()?;
         if let Some(BatchWriter { writer, report, .. }) = self.join_writer()? {
             self.report.merge(report);

@@ -30,6 +30,7 @@ mod duplicates;
 mod importer;
 mod inherited_names;
 mod item_kind;
+mod locks;
 #[cfg(feature = "importers")]
 pub mod openfire;
 pub mod personal;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_modules::stored;
-use vesta_storage::administration::access::{LOCK_END_KEY, lock_end_value};
 use vesta_storage::import::Row as Imported;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::date_time::DateTime;
@@ -16,6 +15,7 @@ use super::secrets::SecurityConfig;
 use super::tables::Row;
 use super::{Context, Import, RowResult, rosters};
 use crate::ItemKind;
+use crate::locks::LockEnd;
 use crate::{Result, xml};
 
 /// The accounts that were created from `ofUser`.
@@ -97,11 +97,7 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     let account = context.account_jid(row.text("username"))?;
     context.without_ldap_login.insert(account.clone());
     context.ensure_importing(&account)?;
-    if let Ok(end) = row.time("endtime") {
-        let change =
-            vesta_engine::store::Change::DataPut { key: LOCK_END_KEY.into(), value: lock_end_value(end.0).into() };
-        context.importer.add_changes(&account, [change])?;
-    }
+    let end = row.time("endtime").map_or(LockEnd::Never, LockEnd::At);
     let report = &mut context.importer.report;
     if let Some(start) = row.time("starttime").ok().filter(|start| *start > now) {
         let subject = format!("{account} from {}", DateTime::from_unix_ms(start.0));
@@ -110,7 +106,7 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
         report.record_changed("lockouts", subject, reason);
     }
     report.record_imported("lockouts", 1);
-    Ok(context.importer.add_row(&account, Imported::Locked)?)
+    Ok(context.importer.lock(&account, end)?)
 }
 
 /// Locks every account with a password if Openfire kept its lockouts outside the database.
@@ -121,7 +117,7 @@ fn lock_if_lockouts_are_unknown(context: &mut Context<'_>, local_logins: &BTreeS
     let reason = "the lockouts are not in Openfire's database, so every account with a password is locked; use `vesta ctl user unlock`, \
                   or import without this property";
     context.importer.report.record_changed("lockouts", "provider.lockout.className", reason);
-    local_logins.iter().try_for_each(|account| context.importer.add_row(account, Imported::Locked))
+    local_logins.iter().try_for_each(|account| context.importer.lock(account, LockEnd::Never))
 }
 
 /// Builds the database row for `KEY=VALUE` properties, in the JSON format that the admin commands use.

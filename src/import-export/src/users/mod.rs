@@ -18,12 +18,12 @@ use std::collections::HashMap;
 use vesta_engine::Store;
 use vesta_engine::login::PasswordRules;
 use vesta_modules::stored;
-use vesta_storage::import::Row;
 use vesta_xmpp::{Element, Secret, ns};
 
 pub use self::user::{Target, User};
 use crate::ItemKind;
 pub use crate::delimited::FILE_BYTES_MAX;
+use crate::locks::LockEnd;
 use crate::rename::Renames;
 use crate::{Importer, Notice, Report, Result};
 
@@ -99,7 +99,7 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     let is_new = !is_update;
     user.report_changes(is_new, &mut importer.report);
     if user.is_locked {
-        importer.add_row(account, Row::Locked)?;
+        importer.lock(account, LockEnd::Never)?;
     }
     if let Some(password) = user.password.as_deref() {
         importer.add_password(account, Secret::from(password))?;

@@ -6,12 +6,12 @@ use std::sync::LazyLock;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
 use vesta_engine::store::{Credentials, Verifier};
-use vesta_storage::import::Row;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Element, Jid, Secret};
 
 use super::credentials::parse_verifier;
 use crate::ItemKind;
+use crate::locks::LockEnd;
 use crate::{Importer, Result};
 
 /// The values of Tigase's `status` with which an account can log in.
@@ -115,7 +115,7 @@ impl Access {
         }
         if let Some(cause) = &self.closure {
             report_lock(importer, account, cause);
-            importer.add_row(account, Row::Locked)?;
+            importer.lock(account, LockEnd::Never)?;
         }
         self.write_credentials(importer, account, refusal)
     }

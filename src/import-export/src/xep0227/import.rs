@@ -3,13 +3,13 @@
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
-use vesta_storage::import::Row;
 use vesta_xmpp::{BareJid, Element};
 
 use super::includes::Files;
 use super::reader::Reader;
 use super::unknown::{Shape, UnknownParts};
 use super::{NS_PIE, NS_VESTA, access, openfire_plugin, user};
+use crate::locks::LockEnd;
 use crate::{Importer, Result, input_error};
 
 /// The namespace of XEP-0227 before version 1.0.
@@ -229,7 +229,7 @@ impl Import<'_> {
         if is_disabled {
             for account in &accounts {
                 access::report_lock(self.importer, account, "its host was disabled");
-                self.importer.add_row(account, Row::Locked)?;
+                self.importer.lock(account, LockEnd::Never)?;
             }
         }
         Ok(())

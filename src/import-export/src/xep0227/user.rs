@@ -11,6 +11,7 @@ use vesta_engine::shard_request::Scalar;
 use vesta_engine::store::Change;
 use vesta_modules::stored::{self, NodeSnapshot};
 use vesta_modules::xep0054_vcard::vcard4;
+use vesta_storage::administration::access::LOCK_END_KEY;
 use vesta_storage::import::Row;
 use vesta_xmpp::sasl::decode_base64;
 use vesta_xmpp::{BareJid, Element, Jid, PresenceType, Secret, StanzaType, ns};
@@ -24,6 +25,7 @@ use super::unknown::Shape;
 use super::{NS_PIE_MAM, NS_VESTA, nodes, timestamps};
 use crate::ItemKind;
 use crate::importer::MessageCategory;
+use crate::locks::LockEnd;
 use crate::privacy::{self, NS_PRIVACY};
 use crate::xml::{self, SkipReason};
 use crate::{Importer, Report, Result};
@@ -88,6 +90,10 @@ pub(super) struct PendingUser {
     /// The children of the privacy `<query/>`.
     privacy: Vec<Element>,
     rows: Vec<Row>,
+    /// Whether Vesta's own element says that the account is locked.
+    is_locked: bool,
+    /// The end of that lock.
+    lock_end: LockEnd,
     is_from_vesta: bool,
 }
 
@@ -157,6 +163,8 @@ impl PendingUser {
             nodes: BTreeMap::new(),
             privacy: Vec::new(),
             rows: Vec::new(),
+            is_locked: false,
+            lock_end: LockEnd::Never,
             is_from_vesta: false,
         }))
     }
@@ -185,7 +193,7 @@ impl PendingUser {
         };
         // The lock holds even if the element's content is invalid.
         if start_element.is(NS_VESTA, "account") && start_element.attribute("locked").is_some() {
-            self.rows.push(Row::Locked);
+            self.is_locked = true;
         }
         if start_element.is(ns::PRIVATE, "query") {
             import.check_shape(&self.account, start_element, shape);
@@ -251,6 +259,10 @@ impl PendingUser {
                 nodes::read(element, &self.account, self.default_time, &mut self.nodes, report)
             }
             (NS_VESTA, "account") => self.add_account_element(report, element)?,
+            (NS_VESTA, "value") if element.attribute("key") == Some(LOCK_END_KEY) => {
+                let time = element.text().trim().parse().map_err(|_| "the end of the lock is unreadable")?;
+                self.lock_end = LockEnd::At(Timestamp(time));
+            }
             (NS_VESTA, "value") => {
                 let key = element.attribute("key").ok_or("the value has no key")?;
                 self.rows.push(Row::Change(stored::put_exported_value(key, parse_stored_value(element)?)));
@@ -346,6 +358,9 @@ impl PendingUser {
         let importer = &mut *import.importer;
         let account = &self.account;
         privacy::import(importer, account, &self.privacy)?;
+        if self.is_locked {
+            importer.lock(account, self.lock_end)?;
+        }
         self.access.provider = external_provider(&self.rows);
         for row in self.rows {
             importer.add_row(account, row)?;

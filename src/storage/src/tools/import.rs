@@ -23,6 +23,7 @@ use crate::statements::message_store::holders::{COUNT_DELETION, HolderCache};
 use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
 use crate::statements::verifiers::{encode_keys, hash_name};
 use crate::store::SqlStore;
+use crate::store::administration::access::LOCK_END_KEY;
 
 pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 
@@ -46,7 +47,7 @@ pub enum Row {
     Created(Timestamp),
     /// Replaces the account's verifiers for the given hash functions.
     Credentials(Credentials),
-    /// Locks the account.
+    /// Locks the account, and deletes the end of an earlier lock. A value in this or a later batch can set a new end.
     Locked,
     /// Grants the account a role. The fields are the role's name and the domain that it is limited to (empty for all
     /// domains).
@@ -91,6 +92,7 @@ enum Statement {
     CreatedAt,
     Verifier,
     Lock,
+    LockEnd,
     Role,
     Properties,
     LastSeen,
@@ -100,7 +102,7 @@ enum Statement {
 }
 
 /// The number of variants of `Statement`, which index the arrays of statements and of their values.
-const STATEMENT_COUNT: usize = 15;
+const STATEMENT_COUNT: usize = 16;
 
 static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> =
     LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
@@ -176,6 +178,10 @@ fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
         ),
         insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {key_assignments}")),
         insert("account_locks", &[], ignore_conflicts),
+        bulk(
+            &[],
+            &format!("DELETE FROM account_data WHERE key = '{LOCK_END_KEY}' AND account IN (SELECT account FROM rows)"),
+        ),
         insert("admin_roles", &[("role", Text), ("domain", Text)], ignore_conflicts),
         insert("account_properties", &[("properties", Text)], on_duplicate),
         insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], ignore_conflicts),
@@ -245,7 +251,10 @@ impl<'a> Inputs<'a> {
             Row::Tenure(Tenure(start)) => self.push(Statement::NamedAt, account, &[Value::from_u64(start.0)]),
             Row::Created(at) => self.push(Statement::CreatedAt, account, &[Value::from_u64(at.0)]),
             Row::Credentials(credentials) => self.add_verifiers(account, credentials, encoded),
-            Row::Locked => self.push(Statement::Lock, account, &[]),
+            Row::Locked => {
+                self.push(Statement::Lock, account, &[]);
+                self.push(Statement::LockEnd, account, &[]);
+            }
             Row::Role(role, scope) => self.push(Statement::Role, account, &[Value::Text(role), Value::Text(scope)]),
             Row::Properties(json) => self.push(Statement::Properties, account, &[Value::Text(json)]),
             Row::Seen(at) => {
