@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::error::{ErrorKind, Result};
 use crate::state::Admin;
-use crate::state::settings::{Entry, Setting};
+use crate::state::settings::{Entry, Setting, is_secret_setting};
 use crate::support::crypto::digest;
 use crate::types::now;
 
@@ -97,8 +97,25 @@ impl Admin {
         if adds_rows || was_valid {
             self.settings_with(&entries, None)?;
             self.configuration.check_collisions(before, &entries).map_err(|it| ErrorKind::Conflict.because(it))?;
+            self.check_secret_destinations(before, &entries, changes)?;
         }
         Ok(())
+    }
+
+    /// Fails if the changes, which lead from `before` to `after`, would send a secret that they lack to another server.
+    fn check_secret_destinations(
+        &self,
+        before: &[Entry],
+        after: &[Entry],
+        changes: &[(&str, Option<&str>)],
+    ) -> Result<()> {
+        let is_in_section_with_secrets = |key: &str| key.starts_with("smtp.") || key.starts_with("authentication.");
+        if !changes.iter().any(|(key, _)| is_in_section_with_secrets(key)) {
+            return Ok(());
+        }
+        let entered = changes.iter().filter(|(key, _)| is_secret_setting(key)).filter_map(|(_, value)| *value);
+        let outcome = self.configuration.check_secret_destinations(before, after, &Vec::from_iter(entered));
+        outcome.map_err(|cause| ErrorKind::Conflict.because(cause))
     }
 }
 

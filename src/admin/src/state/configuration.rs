@@ -78,6 +78,12 @@ pub trait Configuration: Send + Sync {
         Ok(self.data_owners_by_domain(entries)?)
     }
 
+    /// Fails if the settings `after` would send a secret to a server that does not get it under `before`. `entered` has
+    /// the secrets that the change contains, which may go anywhere.
+    fn check_secret_destinations(&self, _before: &[Entry], _after: &[Entry], _entered: &[&str]) -> Result<(), Notice> {
+        Ok(())
+    }
+
     /// The LDAP and OpenID Connect settings that this router has applied to a virtual host.
     fn identity(&self, host: &str) -> Option<IdentitySettings>;
 
@@ -97,6 +103,11 @@ pub trait Configuration: Send + Sync {
     /// The items that the configuration file gives a list, globally or at any host.
     fn file_items(&self, _key: &str) -> Vec<String> {
         Vec::new()
+    }
+
+    /// Like [`Self::file_items`], without the items that the file gives only to `host`.
+    fn file_items_outside(&self, key: &str, _host: &str) -> Vec<String> {
+        self.file_items(key)
     }
 
     /// How a virtual host is deployed. `None` if there is no such host.

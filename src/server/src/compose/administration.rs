@@ -18,7 +18,7 @@ use super::console::Listeners;
 use super::engine::EngineBuilder;
 use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
-use crate::config::{LiveSettings, Settings, descriptions, load, runtime, secrets};
+use crate::config::{LiveSettings, Settings, descriptions, destinations, load, runtime, secrets};
 
 /// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console
 /// listens.
@@ -208,6 +208,12 @@ impl Configuration for RouterConfiguration {
         }
     }
 
+    fn check_secret_destinations(&self, before: &[Entry], after: &[Entry], entered: &[&str]) -> Result<(), Notice> {
+        // If the stored settings are invalid, this router still uses the last valid ones.
+        let before = self.effective_settings(before).unwrap_or_else(|_| self.applied());
+        destinations::check(&before, &runtime::effective_settings(&self.file_settings, after)?, entered)
+    }
+
     fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, Notice> {
         let (_, engine) = self.build(entries)?;
         Ok(engine.owning_hosts_by_domain())
@@ -227,6 +233,10 @@ impl Configuration for RouterConfiguration {
 
     fn file_items(&self, key: &str) -> Vec<String> {
         self.file_settings.explicit.items(key)
+    }
+
+    fn file_items_outside(&self, key: &str, host: &str) -> Vec<String> {
+        self.file_settings.explicit.items_outside(key, Some(host))
     }
 
     fn audit_retention(&self) -> Option<std::time::Duration> {

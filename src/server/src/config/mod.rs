@@ -11,6 +11,7 @@ pub mod authentication;
 pub mod bridges;
 pub mod console;
 pub(crate) mod descriptions;
+pub(crate) mod destinations;
 pub mod document;
 pub(crate) mod extensions;
 pub(crate) mod first_admin;

@@ -104,8 +104,14 @@ impl std::fmt::Debug for ExplicitKeys {
 impl ExplicitKeys {
     /// The items that the file or the environment gives a list, globally or at any host.
     pub(crate) fn items(&self, key: &str) -> Vec<String> {
+        self.items_outside(key, None)
+    }
+
+    /// Like [`Self::items`], without those of the host with the domain `excluded`.
+    pub(crate) fn items_outside(&self, key: &str, excluded: Option<&str>) -> Vec<String> {
         let Some((section, path)) = key.split_once('.') else { return Vec::new() };
         let hosts = self.0.get("hosts").and_then(Value::as_array).into_iter().flatten();
+        let hosts = hosts.filter(|host| excluded.is_none() || host.get("domain").and_then(Value::as_str) != excluded);
         let sections = hosts.filter_map(|host| host.get(section)).chain(self.0.get(section));
         let mut listed = Vec::new();
         let mut split_from_text = Vec::new();
@@ -188,7 +194,8 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     let settings = parsed.map_err(|error| invalid_configuration(error.to_string().trim().replace('\n', " ")))?;
     let filter = EnvFilter::builder().parse(&settings.telemetry.log);
     filter.map_err(|error| ConfigError::Invalid { key: "telemetry.log", reason: error.to_string() })?;
-    Ok(validate(Settings { explicit: file.explicit.clone(), ..settings })?)
+    let suspended_hosts = entries.iter().filter(|it| it.suspends_host()).map(|it| it.scope.clone()).collect();
+    Ok(validate(Settings { explicit: file.explicit.clone(), suspended_hosts, ..settings })?)
 }
 
 /// The stored values of known run-time keys in one scope.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vesta_plugins::config::{OnFailure, Plugin};
 use vesta_plugins::hub::PluginStatus;
 
-use super::{ExtensionList, add, is_in_file, remove, replace, set_enabled};
+use super::{ExtensionList, add, is_in_file, remove, replace, require_entry, set_enabled};
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
@@ -20,10 +20,8 @@ pub(super) fn register(registry: &mut Registry) {
     registry.define("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
         add::<PluginList>(&call, form).await.map(Done::from)
     });
-    let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
-    registry.define("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
-        replace::<PluginList>(call, form)
-    });
+    let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given. A new URL needs it again.";
+    registry.define("plugin.set", "PUT /plugins/{name}", Administrator, text, replace_plugin);
     registry.define(
         "plugin.enable",
         "POST /plugins/{name}/enable",
@@ -78,6 +76,16 @@ struct PluginForm {
     /// A bearer token for each call.
     #[serde(serialize_with = "super::serialize_unredacted")]
     secret: Option<Password>,
+}
+
+/// Replaces a plug-in. Each call carries its secret, so a new URL needs the secret again.
+async fn replace_plugin(call: Call, form: PluginForm) -> Result<Done> {
+    let stored = require_entry::<PluginList>(&call, &form.name).await?;
+    let keeps_secret = form.secret.is_none() && stored.contains_key("secret");
+    if keeps_secret && stored.get("url").is_none_or(|url| *url != form.url) {
+        return Err(failure!(Conflict, "plugin-secret-needed", "a new URL needs the secret again").at("secret"));
+    }
+    replace::<PluginList>(call, form).await
 }
 
 #[derive(Serialize, JsonSchema)]
