@@ -11,6 +11,7 @@ use vesta_engine::{Engine, Timestamp};
 use vesta_xmpp::{BareJid, Element};
 
 use crate::coded::{self, no_account, no_domain, unreadable_response};
+use crate::command::BackEndScope;
 use crate::error::{Result, invalid_input};
 use crate::types::Properties;
 use crate::{Database, Role};
@@ -49,6 +50,11 @@ pub trait Server: Send + Sync {
         false
     }
 
+    /// Whether the caller is a back end whose token has this scope.
+    fn caller_has_scope(&self, _scope: BackEndScope) -> bool {
+        false
+    }
+
     /// The virtual host to which the caller's role is limited, if any.
     fn caller_domain(&self) -> Option<&str> {
         None
@@ -66,6 +72,11 @@ pub trait Server: Send + Sync {
     async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
         #[allow(deprecated)]
         Ok(self.check_may_manage(account).await?)
+    }
+
+    /// The check behind [`CommandContext::permit_name`], which handlers call instead.
+    async fn require_may_assign_name(&self, _name: &BareJid) -> coded::Result<()> {
+        Err(not_implemented("require_may_assign_name"))
     }
 
     /// Sends an IQ with full privileges to the shard leader of an account, a service, or a service entity such as a
@@ -124,11 +135,16 @@ pub trait Server: Send + Sync {
         Ok(None)
     }
 
-    /// Removes an account.
+    /// Removes an account. Fails with a conflict if the account has messages that its host must keep. Fails if it has more rights than the caller.
     async fn remove_account(&self, account: &BareJid) -> Result<()>;
 
     /// Deletes the files in a folder of the file storage, and returns how many it could delete.
     async fn delete_files(&self, folder: &[String]) -> usize;
+
+    /// Deletes one file from the file storage, and returns whether it could.
+    async fn delete_file(&self, _path: &[String]) -> bool {
+        false
+    }
 
     #[doc(hidden)]
     #[deprecated(note = "use `require_may_manage`")]

@@ -10,6 +10,7 @@
 //! | [`command`], [`job`], [`personal_data`] | the three kinds of declaration |
 //! | [`call`], [`database`] | the server and database interfaces for handlers |
 //! | [`people`] | lists whose rows get their users' full names |
+//! | [`permit`] | the proof that a caller may give out a name |
 //! | [`request`] | typed requests from a handler to the module's instance on a shard |
 //! | [`types`], [`list`], [`coded`], [`error`], [`role`] | the parts of inputs, outputs and permissions |
 
@@ -25,6 +26,7 @@ pub mod front_ends;
 pub mod job;
 pub mod list;
 pub mod people;
+pub mod permit;
 pub mod personal_data;
 pub mod request;
 pub mod role;

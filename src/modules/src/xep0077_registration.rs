@@ -19,7 +19,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Secret, StanzaError, jid, ns};
 
 pub use self::approval::awaits_approval;
+use crate::destruction::{Act, Guard, has_archived_messages};
 use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
+use crate::refusal::Refusal;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[
     SettingsPlace { prefix: "", topic: "registration", section: "sign-up", rank: 1 },
@@ -84,6 +86,17 @@ pub struct Registration {
 /// Handles the requests of authenticated users.
 struct OwnAccountHandler(Config);
 
+/// Who decides that a registration gets its name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Naming {
+    /// The user chooses it.
+    ByUser,
+    /// The user chooses it, and an administrator must approve it.
+    AfterApproval,
+    /// An administrator has put it into an invitation, so a setting may list it.
+    ByAdministrator,
+}
+
 /// Handles requests before authentication.
 pub(crate) struct NewAccountHandler(pub(crate) Config);
 
@@ -121,22 +134,23 @@ impl RegistrationHandler for NewAccountHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let Self(config) = self;
         let needs_approval = config.approval && config.enabled && config.new_accounts;
-        self.register(context, request, needs_approval).await
+        let naming = if needs_approval { Naming::AfterApproval } else { Naming::ByUser };
+        self.register(context, request, naming).await
     }
 }
 
 impl NewAccountHandler {
     /// §3.1: answers a `get` with the required fields. For a `set`, creates the account, or queues the registration for
-    /// an administrator if `needs_approval`.
+    /// an administrator's approval.
     pub(crate) async fn register(
         &self,
         context: &mut Context<'_>,
         request: &IqRequest<'_>,
-        needs_approval: bool,
+        naming: Naming,
     ) -> IqAnswer {
         let Self(config) = self;
         if !request.is_set() {
-            let note = if needs_approval {
+            let note = if naming == Naming::AfterApproval {
                 " Without an invitation, you can log in once an administrator has approved your account."
             } else {
                 ""
@@ -154,10 +168,14 @@ impl NewAccountHandler {
         if submitted.username.is_none() || context.account.jid.local().is_none() {
             return Err(Condition::NotAcceptable.into());
         }
-        if needs_approval {
-            return approval::enqueue(context, &password).await.map(|()| None);
+        match naming {
+            Naming::ByUser => context.create_account(&password).await?,
+            Naming::AfterApproval => return approval::enqueue(context, &password).await.map(|()| None),
+            Naming::ByAdministrator => {
+                let credentials = context.prepare_registration(&password).await?;
+                context.complete_registration(&credentials).await?;
+            }
         }
-        context.create_account(&password).await?;
         tracing::info!(account = %context.account.jid, "account registered");
         Ok(None)
     }
@@ -207,7 +225,10 @@ async fn may_remove_itself(context: &Context<'_>) -> Result<bool, StanzaError> {
 }
 
 async fn remove_own_account(context: &mut Context<'_>) -> IqAnswer {
-    context.remove_account().await?;
+    context.wait_for_writes().await?;
+    let has_messages = has_archived_messages(context.store(), &context.account.jid).await?;
+    let permit = Guard::for_user(context).may_destroy(Act::RemoveAccount { has_messages }).map_err(Refusal::from)?;
+    permit.remove_own_account(context).await?;
     tracing::info!(account = %context.account.jid, "account removed by its owner");
     Ok(None)
 }

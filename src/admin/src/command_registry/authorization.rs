@@ -1,13 +1,35 @@
 //! Decides whether a caller may run a command with an input (threat T49).
 
-use vesta_engine::hooks::Privilege;
-use vesta_xmpp::{BareJid, Jid};
+use vesta_management::command::BackEndAccess;
+use vesta_xmpp::Jid;
 
-use super::{Caller, Command, Grant, Input, Role, SCOPE_FIELDS};
-use crate::error::{Error, ErrorKind, Result};
-use crate::state::{Admin, account_lists};
+use super::{AccountUse, Caller, Command, Effect, Input, SCOPE_FIELDS};
+use crate::error::Result;
+use crate::state::Admin;
+
+/// An input with which the caller may run its command. A handler runs only with this type, and only
+/// [`Admin::authorize`] makes one.
+pub(crate) struct AuthorizedInput(Input);
+
+impl std::ops::Deref for AuthorizedInput {
+    type Target = Input;
+
+    fn deref(&self) -> &Input {
+        &self.0
+    }
+}
 
 impl Command {
+    /// What the command does with the account that its input names.
+    pub(crate) fn account_use(&self) -> AccountUse {
+        match self.effect {
+            Effect::Read => AccountUse::Inspect,
+            Effect::AuditedRead => AccountUse::ReadContent,
+            _ if self.allows_notified_account || self.back_end == BackEndAccess::Chat => AccountUse::Act,
+            _ => AccountUse::TakeOver,
+        }
+    }
+
     /// Fails unless the caller may run the command with at least one input.
     pub(crate) fn check_permitted_for(&self, caller: &Caller) -> Result<()> {
         if self.is_permitted_for(caller) {
@@ -37,12 +59,16 @@ impl Command {
 }
 
 impl Admin {
-    /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts
-    /// on, or an empty string if the input names none.
-    pub(crate) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
+    /// Checks the caller's role, its domain and its use of each named account, and fills in an omitted domain. Also
+    /// returns the virtual host that the call acts on, or an empty string if the input names none.
+    pub(crate) async fn authorize(
+        &self,
+        caller: &Caller,
+        command: &Command,
+        mut input: Input,
+    ) -> Result<(AuthorizedInput, String)> {
         command.check_permitted_for(caller)?;
-        self.fill_in_omitted_domain(caller, command, input);
-
+        self.fill_in_omitted_domain(caller, command, &mut input);
         let mut target_host = String::new();
         for (name, value) in input.iter() {
             // A scope field holds a local address or domain. Its name decides that, unless its schema has `x-scope`.
@@ -60,11 +86,11 @@ impl Admin {
             }
             let names_account = declared_scope.is_some() || ["account", "session"].contains(&name.as_str());
             if names_account && let Some(address) = address {
-                self.check_may_act_on(caller, command, &address).await?;
+                self.check_account_use(caller, &address.to_bare(), command.account_use()).await?;
             }
             target_host = host.unwrap_or(target_host);
         }
-        Ok(target_host)
+        Ok((AuthorizedInput(input), target_host))
     }
 
     /// Sets an omitted `domain` to the domain that the caller is limited to. For a caller without that limit, sets it
@@ -78,74 +104,4 @@ impl Admin {
         };
         input.entry("domain").or_insert_with(|| domain.as_str().into());
     }
-
-    /// Fails if the caller must not run the command on the account at `address`. Only a back end is restricted in which
-    /// accounts it reads.
-    async fn check_may_act_on(&self, caller: &Caller, command: &Command, address: &Jid) -> Result<()> {
-        if command.is_read() && !caller.is_back_end {
-            return Ok(());
-        }
-        let account = address.to_bare();
-        self.check_may_manage(caller, &account).await?;
-        let is_change_for_user_managers = command.role == Role::UserManager && !command.is_read();
-        if is_change_for_user_managers && !command.allows_notified_account {
-            self.check_may_take_over(caller, &account)?;
-        }
-        Ok(())
-    }
-
-    /// All privileges of the account, each expressed as the role with equivalent rights.
-    pub(crate) async fn effective_grants(&self, account: &BareJid) -> Result<Vec<Grant>> {
-        let as_grant = |(host, privilege): &(String, Privilege)| {
-            let role = match privilege {
-                Privilege::UserManager => Role::UserManager,
-                Privilege::Operator => Role::Operator,
-                _ => Role::Administrator,
-            };
-            Grant { role, domain: Some(host.clone()) }
-        };
-        let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
-        if self.config.admins.contains(account) {
-            rights.push(Grant::UNRESTRICTED);
-        }
-        // Include roles from providers that the host has disabled, because they may be enabled again.
-        for (_, role, _) in self.store.roles(Some(account), "").await? {
-            rights.push(Grant::from_stored(&role)?);
-        }
-        Ok(rights)
-    }
-
-    /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
-    pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        if caller.is_back_end {
-            let refusal =
-                notice!("account-has-role", "a back-end token cannot act on {account}, who has a role", account);
-            let has_role = !self.effective_grants(account).await?.is_empty();
-            return if has_role { Err(ErrorKind::Forbidden.because(refusal)) } else { Ok(()) };
-        }
-        if caller.grant == Grant::UNRESTRICTED {
-            return Ok(());
-        }
-        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser
-        // role.
-        let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
-        if is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
-            Ok(())
-        } else {
-            Err(has_more_rights(account))
-        }
-    }
-
-    /// Fails if a rule sends other users' messages to the account, because a caller who took the account over could
-    /// read them. An administrator and the account itself pass. So does a back end, which cannot obtain a login.
-    pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        let is_notified =
-            || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
-        let is_exempt = caller.grant.role >= Role::Administrator || caller.account.as_ref() == Some(account);
-        if !is_exempt && is_notified() { Err(has_more_rights(account)) } else { Ok(()) }
-    }
-}
-
-fn has_more_rights(account: &BareJid) -> Error {
-    failure!(Forbidden, "account-has-more-rights", "{account} has more rights than you", account)
 }

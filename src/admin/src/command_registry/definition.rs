@@ -64,7 +64,8 @@ pub struct Command {
     pub(crate) output_schema: Value,
     /// False for the command of an extension.
     pub(crate) is_builtin: bool,
-    /// Whether a user manager may run the command on an account that a rule notifies.
+    /// Whether the command neither opens an account nor shows or stops its messages, so that a lesser role may run it
+    /// on an account that a rule notifies.
     pub(crate) allows_notified_account: bool,
     /// Whether `vesta ctl` may run the command while its audit entry cannot be written, to repair the cluster.
     pub(crate) works_without_database: bool,

@@ -7,7 +7,7 @@ use serde_json::Value;
 use vesta_management::Declarations;
 use vesta_management::command::Input;
 
-use super::{Call, Command, validation};
+use super::{AuthorizedInput, Call, Command, validation};
 use crate::error::{Error, Result};
 use crate::state::Admin;
 
@@ -37,8 +37,10 @@ impl CommandSet {
 
 impl Command {
     /// Runs the handler with an authorized and validated input.
-    pub(crate) async fn execute(&self, call: Call, input: Input) -> Result<Value> {
-        (self.handler)(call, input.clone()).await.map_err(|error| validation::locate_error(&self.inputs, &input, error))
+    pub(crate) async fn execute(&self, call: Call, input: AuthorizedInput) -> Result<Value> {
+        (self.handler)(call, Input::clone(&input))
+            .await
+            .map_err(|error| validation::locate_error(&self.inputs, &input, error))
     }
 }
 

@@ -4,6 +4,7 @@
 //! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a
 //! field concerns the whole deployment, and a role that is limited to one domain may not run it.
 
+mod account_rights;
 mod authorization;
 pub(crate) mod back_end;
 mod caller;
@@ -15,6 +16,8 @@ pub(crate) mod validation;
 pub(crate) use vesta_management::Role;
 pub use vesta_management::command::{Effect, Input};
 
+pub(crate) use self::account_rights::{AccountUse, TakeoverPermit};
+pub(crate) use self::authorization::AuthorizedInput;
 pub use self::caller::Caller;
 pub(crate) use self::caller::{Grant, ParentToken};
 pub use self::definition::{Call, Command, Registry, SCOPE_FIELDS};

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::TryFutureExt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_wire::administration::{
@@ -61,7 +62,10 @@ impl Service {
             input: input.to_string(),
             works_without_database: matches!(command.action, AccountAction::Trace { .. }),
         };
-        let work = async move { action.run(&admin, admin.run_account_action(&command.account, command.action)).await };
+        let work = async move {
+            let outcome = admin.backend.run_account_command(command).err_into();
+            action.run(&admin, outcome).await
+        };
         self.0.run_to_completion(Box::pin(work)).await.flatten().map_err(released_error)
     }
 }

@@ -21,7 +21,8 @@ impl Admin {
     pub async fn run(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = CommandSet::get().command(name)?;
         let ignored_fields = remove_ignored_input(command, &mut input);
-        let domain = self.authorize(caller, command, &mut input).await?;
+        let (input, domain) = self.authorize(caller, command, input).await?;
+        self.check_suspension(caller, command, &input)?;
         validation::validate_input(&command.inputs, &input)?;
         // A password that is entered on a web page has a minimum length of its own.
         if caller.front_end == "console"

@@ -1,4 +1,5 @@
-//! Keeps what settings and filter rules grant to an account from passing to the next owner of its name.
+//! Decides who may give out a name to which settings and filter rules grant something, and keeps those grants from
+//! passing to the name's next owner.
 //!
 //! Run-time settings follow a rename and drop a removed account. The server cannot edit the configuration file, so a
 //! name that the file lists is *retired* when its account goes: only an administrator can give it to a new one.
@@ -9,11 +10,13 @@ use std::sync::{Arc, OnceLock, Weak};
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Hooks, NameGuard};
 use vesta_engine::module::{Module, Spec};
-use vesta_engine::{Store, StoreError};
+use vesta_engine::{DomainKind, Store, StoreError};
+use vesta_management::permit::NamePermit;
 use vesta_xmpp::BareJid;
 
-use crate::command_registry::{Caller, Role};
+use crate::command_registry::{AccountUse, Caller, Grant, Role};
 use crate::error::{Error, Result};
+use crate::state::settings::Entry;
 use crate::state::{Admin, account_lists};
 use crate::support::crypto::digest;
 use crate::types::now;
@@ -73,27 +76,57 @@ impl NameGuard for ListedNames {
     async fn is_retired(&self, name: &BareJid) -> std::result::Result<bool, AccountError> {
         self.admin()?.is_retired(name).await.map_err(to_account_error)
     }
+
+    async fn is_listed(&self, name: &BareJid) -> std::result::Result<bool, AccountError> {
+        let admin = self.admin()?;
+        // Anybody can try to register, so this reads the applied settings and not the database.
+        let unread = || StoreError::Unavailable("the run-time settings have not been read yet".into());
+        let (_, entries) = admin.settings.get().ok_or_else(unread)?;
+        Ok(admin.is_listed_in_file(name) || lists_name(entries.iter(), name).map_err(to_account_error)?)
+    }
+}
+
+/// Whether one of these run-time settings or rules grants or sends something to the name.
+fn lists_name<'a>(entries: impl IntoIterator<Item = &'a Entry>, name: &BareJid) -> Result<bool> {
+    for entry in entries {
+        let value_without_name = account_lists::rewrite(entry, name, None)?;
+        if value_without_name.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Admin {
     /// Whether the configuration file grants or sends something to this name.
     pub(crate) fn is_listed_in_file(&self, name: &BareJid) -> bool {
+        let is_listed_by = |key: &String| account_lists::contains(&self.configuration.file_items(key), name);
+        self.is_listed_in_file_rule(name) || account_lists::GRANTING_KEYS.iter().any(is_listed_by)
+    }
+
+    fn is_listed_in_file_rule(&self, name: &BareJid) -> bool {
         let mut rules = self.configuration.file_plugins().into_iter().flat_map(|plugins| &plugins.rules);
         rules.any(|rule| !account_lists::granting_fields(rule, name).is_empty())
-            || account_lists::GRANTING_KEYS
-                .iter()
-                .any(|key| account_lists::contains(&self.configuration.file_items(key), name))
     }
 
     /// Whether a run-time setting or rule grants or sends something to this name.
     pub(crate) async fn is_listed_at_run_time(&self, name: &BareJid) -> Result<bool> {
-        for entry in self.load_setting_entries().await? {
-            let value_without_name = account_lists::rewrite(&entry, name, None)?;
-            if value_without_name.is_some() {
-                return Ok(true);
-            }
+        lists_name(&self.load_setting_entries().await?, name)
+    }
+
+    /// Whether a rule, or a setting that applies to a host other than `host`, grants or sends something to this name.
+    async fn is_listed_outside(&self, host: &str, name: &BareJid) -> Result<bool> {
+        let has_other_hosts = self.router.engine().routes().domains(DomainKind::Host).any(|other| other != host);
+        if !has_other_hosts {
+            return Ok(false);
         }
-        Ok(false)
+        let is_listed_by =
+            |key: &String| account_lists::contains(&self.configuration.file_items_outside(key, host), name);
+        if self.is_listed_in_file_rule(name) || account_lists::GRANTING_KEYS.iter().any(is_listed_by) {
+            return Ok(true);
+        }
+        let entries = self.load_setting_entries().await?;
+        lists_name(entries.iter().filter(|entry| entry.scope != host), name)
     }
 
     /// Whether the name is marked as retired. The mark counts only while the configuration file lists the name.
@@ -121,24 +154,37 @@ impl Admin {
         self.refresh_settings().await.map_err(Into::into)
     }
 
-    /// Fails if a new account of this name would get rights that the caller cannot grant.
-    pub(crate) async fn check_may_assign_name(&self, caller: &Caller, name: &BareJid) -> Result<()> {
-        // If the account exists, the caller cannot get its name, so there is nothing to protect.
-        if caller.rank() == Role::Administrator || self.store.account_exists(name).await? {
+    /// Fails if an account of this name would get rights that the caller cannot grant. Commands ask through
+    /// `CommandContext::permit_name`.
+    pub(super) async fn check_may_assign_name(&self, caller: &Caller, name: &BareJid) -> Result<()> {
+        if !caller.is_back_end && caller.grant == Grant::UNRESTRICTED {
             return Ok(());
         }
-        // For a privileged name that is not retired, `check_may_manage` decides who may create the account.
+        // The caller cannot get the name of an existing account. At most, it completes that account's rename.
+        if self.store.account_exists(name).await? {
+            return self.check_account_use(caller, name, AccountUse::Act).await;
+        }
+        self.check_account_use(caller, name, AccountUse::TakeOver).await?;
+        // That check has decided about a name with privileges, unless the name is retired.
         let is_privileged = self.router.engine().is_privileged(name);
-        let is_listed = !is_privileged && (self.is_listed_in_file(name) || self.is_listed_at_run_time(name).await?);
-        if is_listed || self.is_retired(name).await? {
-            let text = format!("a setting or rule names {name}, so only an administrator can assign that name");
+        let is_refused = match &caller.grant.domain {
+            Some(host) if caller.rank() == Role::Administrator => {
+                !is_privileged && self.is_listed_outside(host, name).await?
+            }
+            _ if is_privileged => self.is_retired(name).await?,
+            _ => self.is_listed_in_file(name) || self.is_listed_at_run_time(name).await?,
+        };
+        if is_refused {
+            let text = format!(
+                "a setting or rule names {name}, so only an administrator who controls it can assign that name"
+            );
             return Err(failure!(Forbidden, "account-name-listed", "{text}", account = name));
         }
         Ok(())
     }
 
     /// Removes a name's mark as retired, so that an identity provider can create an account with that name.
-    pub(crate) async fn end_retirement(&self, name: &BareJid) -> Result<()> {
+    pub(crate) async fn end_retirement(&self, name: &NamePermit) -> Result<()> {
         if self.is_listed_in_file(name) {
             // Finish a pending removal first, because it would retire the name again.
             super::rename::finish_removal(self, name).await?;

@@ -1,6 +1,7 @@
 //! The logic that commands and front ends share, and the background tasks.
 //!
 //! - `access`, `logins`, `account_pages`: roles, tokens and logins; the login history; who can reset a password
+//! - `account_actions`: creates and removes accounts, and changes their credentials
 //! - `audit`, `statistics`: the audit log; the daily roll-ups
 //! - `settings`, `secrets`, `domains`: run-time settings; the encryption of stored secrets; certificates and DNS
 //!   records
@@ -13,6 +14,7 @@
 //!   bridges
 
 pub mod access;
+mod account_actions;
 pub(crate) mod account_pages;
 pub(crate) mod audit;
 pub(crate) mod backfills;

@@ -10,13 +10,13 @@ use object_store::path::Path;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Timestamp};
 use vesta_management::call::Server;
+use vesta_management::command::BackEndScope;
 use vesta_management::{Database, Result, coded};
-use vesta_wire::administration::AccountAction;
 use vesta_wire::levels;
 use vesta_xmpp::{BareJid, Element};
 
 use super::routers::requests::Request;
-use crate::command_registry::{Call, Caller};
+use crate::command_registry::{AccountUse, Call, Caller};
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
 
@@ -80,6 +80,10 @@ impl Server for ModulePort {
         self.caller.is_back_end
     }
 
+    fn caller_has_scope(&self, scope: BackEndScope) -> bool {
+        self.caller.scopes.contains(&scope)
+    }
+
     fn caller_domain(&self) -> Option<&str> {
         self.caller.grant.domain.as_deref()
     }
@@ -93,7 +97,11 @@ impl Server for ModulePort {
     }
 
     async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
-        self.admin.check_may_manage(&self.caller, account).await
+        self.admin.check_account_use(&self.caller, account, AccountUse::Act).await
+    }
+
+    async fn require_may_assign_name(&self, name: &BareJid) -> coded::Result<()> {
+        self.admin.check_may_assign_name(&self.caller, name).await
     }
 
     async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
@@ -151,7 +159,8 @@ impl Server for ModulePort {
     }
 
     async fn remove_account(&self, account: &BareJid) -> Result<()> {
-        self.admin.run_account_action(account, AccountAction::Remove).await.map(drop).map_err(Into::into)
+        let call = Call { admin: self.admin.clone(), caller: self.caller.clone() };
+        Ok(call.remove_account_unless_kept(account).await?)
     }
 
     /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup
@@ -180,6 +189,16 @@ impl Server for ModulePort {
             tracing::warn!(%error, "cannot delete an erased account's files; the next sweep retries");
         }
         deleted
+    }
+
+    async fn delete_file(&self, path: &[String]) -> bool {
+        let Ok(files) = &self.admin.files else { return false };
+        let outcome = files.delete(&Path::from_iter(path.iter().map(String::as_str))).await;
+        if let Err(error) = &outcome {
+            // A router need not have access to the storage.
+            tracing::debug!(%error, "cannot delete a file; the next sweep does");
+        }
+        outcome.is_ok()
     }
 
     // Earlier names of three methods above. They stay because extensions use them.

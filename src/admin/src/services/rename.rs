@@ -16,6 +16,7 @@ use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::{PendingRename, Rename, RenameStep};
 use vesta_engine::{Store, admin_requests};
 use vesta_management::CommandContext;
+use vesta_management::permit::NamePermit;
 use vesta_storage::relayed::Mentions;
 use vesta_xmpp::BareJid;
 
@@ -41,7 +42,8 @@ pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
 }
 
 /// Ends the account's sessions, and moves it to its new name.
-pub(crate) async fn begin(admin: &Admin, rename: &Rename) -> Result<()> {
+pub(crate) async fn begin(admin: &Admin, old: &BareJid, new: &NamePermit) -> Result<()> {
+    let rename = Rename { old: old.clone(), new: BareJid::clone(new) };
     finish_removal(admin, &rename.new).await?;
     for _ in 0..DRAIN_ATTEMPTS {
         // `Drain` closes the account's sessions. Its answer is `Some` until they have ended and their unacked messages

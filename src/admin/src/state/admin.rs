@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Element, Jid, Secret};
 use super::configuration::Configuration;
 use super::nodes::{Nodes, Warning};
 use super::settings::AppliedSettings;
-use crate::error::{ErrorKind, Result, no_domain, unreadable_response};
+use crate::error::{Error, ErrorKind, Result, no_domain, unreadable_response};
 use crate::support::health::Health;
 
 /// The settings of the administration layer.
@@ -104,10 +104,6 @@ impl Admin {
         Ok(())
     }
 
-    pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<CommandOutcome> {
-        Ok(self.backend.run_account_command(AccountCommand { account: account.clone(), action }).await?)
-    }
-
     /// Revokes everything that was granted to a removed account, such as room affiliations and roster items, now
     /// instead of in the next pass over pending removals.
     pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
@@ -118,7 +114,8 @@ impl Admin {
     /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. `is_set` selects the
     /// type `set` instead of `get`. A result without a payload is returned as an empty element.
     pub(crate) async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
+        let command = AccountCommand { account: to.clone(), action: AccountAction::SendIq { is_set, payload } };
+        match self.backend.run_account_command(command).await.map_err(Error::from) {
             Ok(CommandOutcome::Answered(answer)) => Ok(answer),
             Ok(CommandOutcome::Done) => Ok(().encode()),
             Err(error) if error.kind == ErrorKind::NotFound => {

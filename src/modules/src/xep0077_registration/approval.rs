@@ -16,6 +16,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::coded::{self, Error, ErrorKind};
 use vesta_management::list::{Listing, Page};
+use vesta_management::permit::NamePermit;
 use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_management::request::{Request, Respond, register_json};
 use vesta_management::types::{Account, Domain, Done, OneAccount, Time};
@@ -192,8 +193,13 @@ async fn list(call: CommandContext, DomainListing { domain, listing }: DomainLis
 
 async fn approve(call: CommandContext, OneAccount { account }: OneAccount) -> coded::Result<Done> {
     call.require_host(account.domain())?;
-    call.send_json(&account, Decide { is_approved: true }).await?;
+    create_account(&call, &call.permit_name(&account).await?).await?;
     done!("account-created", "Created {account}.", account)
+}
+
+/// Turns the pending registration of this name into an account.
+async fn create_account(call: &CommandContext, name: &NamePermit) -> coded::Result<()> {
+    call.send_json(name, Decide { is_approved: true }).await
 }
 
 async fn reject(call: CommandContext, OneAccount { account }: OneAccount) -> coded::Result<Done> {

@@ -6,9 +6,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::catalog::CatalogQuery;
-use vesta_management::Role::UserManager;
+use vesta_management::Role::{Administrator, UserManager};
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
+use vesta_management::permit::NamePermit;
 use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_management::types::{Address, Domain, Done};
 use vesta_management::{CommandContext, Declarations};
@@ -133,14 +134,24 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
         Some(name) => with_user_name(&call, &invited, name.trim()).await?,
         None => invited.0,
     };
-    // An invitation must not create an account that the configuration names as an administrator.
-    call.require_may_manage(&invited.to_bare()).await?;
+    let name = match invited.local() {
+        Some(_) => Some(call.permit_name(&invited.to_bare()).await?),
+        None => None,
+    };
+    issue(&call, invited.domain(), name).await
+}
+
+/// Creates an invitation to register at `host`. Without `name`, its recipient chooses one.
+async fn issue(call: &CommandContext, host: &str, name: Option<NamePermit>) -> Result<Link> {
     // The invitation records the caller's credentials, so that it ends when they expire or are revoked.
     let (issuer, generation) = call.caller_identity().map(|(issuer, it)| (issuer.clone(), it.0)).unzip();
     let (api_token, not_after) = call.caller_token().map(|(hash, expiry)| (hash.to_owned(), expiry.0)).unzip();
-    let username = invited.local().map(str::to_owned);
-    let terms = Terms { allows_account: true, username, issuer, generation, api_token, ..Terms::default() };
-    let creation = call.request(&service(&call, invited.domain())?, Create { terms, not_after }).await?;
+    let username = name.and_then(|name| name.local().map(str::to_owned));
+    // A setting may come to list the name before it is used. Only an administrator's invitation stays valid then.
+    let assigns_name = username.is_some() && call.caller_has_role(Administrator);
+    let terms =
+        Terms { allows_account: true, username, assigns_name, issuer, generation, api_token, ..Terms::default() };
+    let creation = call.request(&service(call, host)?, Create { terms, not_after }).await?;
     let Issued { invitation, uri, url } = creation.0.map_err(|notice| ErrorKind::Invalid.because(notice))?;
     Ok(Link { link: uri, url, expires: invitation.expires })
 }

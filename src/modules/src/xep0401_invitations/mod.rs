@@ -31,7 +31,7 @@ use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 use crate::account::Account;
 use crate::entity::{field, hash_name, parse_boolean};
 use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
-use crate::xep0077_registration::{self, NewAccountHandler};
+use crate::xep0077_registration::{self, Naming, NewAccountHandler};
 
 use requests::{Accept, Check, Claim, Create, Creation, Issued, Release, Revoke, Terms};
 pub use tokens::token_store_address;
@@ -360,8 +360,8 @@ impl RegistrationHandler for Invitations {
         // The claim reserves the invitation for this user name, and is released if the registration fails.
         let claim = Claim { id: invitation_id(preauth), username: username.clone() };
         let invitation = call_service(context, claim).await?.ok_or_else(invalid_token)?;
-        let needs_approval = false;
-        if let Err(error) = self.new_account_handler.register(context, request, needs_approval).await {
+        let naming = if invitation.terms.assigns_name { Naming::ByAdministrator } else { Naming::ByUser };
+        if let Err(error) = self.new_account_handler.register(context, request, naming).await {
             call_service(context, Release { id: invitation.id, username }).await?;
             return Err(error);
         }

@@ -35,7 +35,8 @@ vesta_engine::shard_requests! {
 vesta_engine::encoded! {
     pub(crate) in NAMESPACE;
     /// Who invites, and to what. An administrator is an `issuer` instead of a `creator`. That invitation ends with the
-    /// issuer's credential `generation`, and with the token whose hash is `api_token`.
+    /// issuer's credential `generation`, and with the token whose hash is `api_token`. With `assigns_name`, it can
+    /// register `username` even if a setting lists that name.
     #[derive(Default)]
     Terms = "terms" {
         creator: Option<BareJid> = "creator",
@@ -46,6 +47,7 @@ vesta_engine::encoded! {
         allows_account: bool = Flag("account"),
         links_to_registration: bool = Flag("register"),
         username: Option<String> = "username",
+        assigns_name: bool = Flag("assigned"),
     }
     /// Also the stored form. `claimed` is a user name, and empty once the claim is released.
     Invitation = "invitation" {

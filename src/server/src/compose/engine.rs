@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use vesta_admin::access::ConfiguredAdministrators;
+use vesta_admin::access::{ConfiguredAdministrators, ReportRecipients};
 use vesta_admin::bridges::BridgeReports;
+use vesta_admin::domains::deletion::EntityRemover;
 use vesta_admin::listed_names::ListedNames;
 use vesta_admin::xep0133::ServiceAdministration;
 use vesta_engine::host::DomainOwner;
@@ -70,6 +71,7 @@ impl EngineBuilder {
         let plugins = plugins(settings, self.roles, self.hub.clone())?;
         let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
         let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
+        let report_recipients = Arc::new(ReportRecipients::new(&settings.plugins));
         for host in &settings.hosts {
             let config = self.modules_config(settings, host)?;
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
@@ -77,12 +79,14 @@ impl EngineBuilder {
             // Insert before the entity capabilities module, which must be last because it hashes the features of all
             // others.
             let before_last = modules.len().saturating_sub(1);
-            let server_modules: [Arc<dyn Module>; 6] = [
+            let server_modules: [Arc<dyn Module>; 8] = [
                 vesta_modules::disabled_modules(&config),
                 admins.clone(),
+                report_recipients.clone(),
                 self.listed_names.clone(),
                 self.service_administration.clone(),
                 self.bridge_reports.clone(),
+                Arc::new(EntityRemover),
                 plugins.clone(),
             ];
             let extension_modules = crate::config::extensions::load_modules(settings, &host)?;
@@ -90,7 +94,8 @@ impl EngineBuilder {
             hosts.push((host, modules));
         }
         let engine_settings = self.engine_settings(settings, &plugins)?;
-        Ok(Arc::new(Engine::new(engine_settings, hosts).with_limits(engine_limits(settings))))
+        let engine = Engine::new(engine_settings, hosts).with_limits(engine_limits(settings));
+        Ok(Arc::new(engine.with_suspended_hosts(settings.suspended_hosts.clone())))
     }
 
     /// A host's module configuration, completed with its secrets and with the values from other tables.

@@ -4,9 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_storage::administration::access::SECOND_FACTOR_KEY;
 use vesta_wire::levels;
+use vesta_xmpp::BareJid;
 
 use crate::command_registry::Role::{Administrator, Viewer};
-use crate::command_registry::{Call, Caller, Registry};
+use crate::command_registry::{Call, Caller, Registry, TakeoverPermit};
 use crate::commands::common::require_account;
 use crate::error::{ErrorKind, Result};
 use crate::services::access::second_factor::{SecondFactor, new_recovery_codes};
@@ -149,7 +150,7 @@ async fn disable(call: Call, Proof { account, code }: Proof) -> Result<Done> {
     let factor = existing_factor(&call, &account).await?;
     let no_new_recovery_codes = None;
     call.use_code(&account, factor, &code, no_new_recovery_codes).await?;
-    remove(&call, &account).await
+    remove(&call, &call.permit_takeover(&call.caller, &account).await?).await
 }
 
 async fn reset(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
@@ -157,10 +158,11 @@ async fn reset(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid!("totp-own-reset", "you need a code to turn off your own second factor"));
     }
-    remove(&call, &account).await
+    remove(&call, &call.permit_takeover(&call.caller, &account).await?).await
 }
 
-async fn remove(call: &Call, account: &Account) -> Result<Done> {
+async fn remove(call: &Call, account: &TakeoverPermit) -> Result<Done> {
+    let account: &BareJid = account;
     call.store.put_value_unfenced(account, SECOND_FACTOR_KEY, None).await?;
     done!("totp-removed", "{account} now logs in without a second factor.", account)
 }

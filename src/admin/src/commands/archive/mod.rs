@@ -206,9 +206,9 @@ async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> R
     Ok(paging.build_page(messages, |message| format!("{} {}", message.id.0, message.archive)))
 }
 
-/// One user's messages in rooms, newest first. A `Scan` makes a limited number of queries, so a page can be short and
-/// still have a next page.
-async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
+/// One page of a `Scan`, newest first. A scan makes a limited number of queries, so a page can be short and still have
+/// a next page.
+async fn scan_page(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
     let (owner, mut query) = selection.validate(call)?;
     let mut messages = Vec::new();
     let (end_id, end_archive) = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
@@ -292,13 +292,17 @@ async fn read_archive(
 
 async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSearch) -> Result<Page<Message>> {
     if selection.sender.is_some() {
-        return search_by_sender(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
+        return scan_page(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
     }
     let (owner, query) = selection.validate(&call)?;
     match (owner, text) {
         (Some(owner), text) => {
             let archives = selection.archives(&call, owner).await?;
             read_archive(&call, archives, query, text.as_deref(), &paging).await
+        }
+        // The domain may have archives that its own administrator must not read, and only a scan skips them.
+        (None, Some(text)) if call.caller.grant.domain.is_some() && call.store.has_search_index() => {
+            scan_page(&call, &selection, &text, &paging).await
         }
         (None, Some(text)) => search_domain(&call, &selection.domain, query, &text, &paging).await,
         (None, None) => Err(invalid!("archive-search-empty", "specify an account, a room or some text")),

@@ -20,7 +20,7 @@ use vesta_modules::xep0045_muc::administration::senders::by_occupant_id;
 use vesta_xmpp::BareJid;
 
 use super::{Message, Selection, message_row, rooms};
-use crate::command_registry::Call;
+use crate::command_registry::{AccountUse, Call};
 use crate::error::{ErrorKind, Result};
 
 const BATCH_SIZE: u32 = 100;
@@ -112,9 +112,24 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Ok(Some(unread))
     }
 
-    /// Passes a message to `found`, unless the search is for one sender and the message is another's. Returns whether
-    /// it passed the message.
+    /// Whether the caller may read this archive. A search of a whole domain names no account, so the command's
+    /// authorization has not asked.
+    async fn may_read(&self, archive: &str) -> Result<bool> {
+        let owner =
+            BareJid::from_prepared(archive).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
+        match self.call.check_account_use(&self.call.caller, &owner, AccountUse::ReadContent).await {
+            Ok(()) => Ok(true),
+            Err(error) if error.kind == ErrorKind::Forbidden => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Passes a message to `found`, unless the caller may not read it, or the search is for another sender. Returns
+    /// whether it passed the message.
     async fn report(&mut self, mut message: Message) -> Result<bool> {
+        if !self.may_read(&message.archive).await? {
+            return Ok(false);
+        }
         if let Some(ids) = &self.sender_ids {
             if !super::is_local_occupant(self.call.router.engine().routes(), &message.from) {
                 return Ok(false);

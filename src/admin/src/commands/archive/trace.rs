@@ -25,7 +25,8 @@ pub(super) fn register(registry: &mut Registry) {
             "Start trace. Records the structure of the account's stanzas, without their text.",
             start_trace,
         )
-        .describe_group("Watch one account's stanzas, without their text");
+        .describe_group("Watch one account's stanzas, without their text")
+        .allows_notified_account = true;
     registry.define("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
 }
 

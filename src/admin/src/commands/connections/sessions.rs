@@ -8,7 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::people::{Named, with_names};
 use vesta_modules::xep0092_version::AskClients;
-use vesta_wire::administration::AccountAction;
 use vesta_wire::levels;
 use vesta_xmpp::{BareJid, Jid};
 
@@ -211,11 +210,7 @@ async fn ask_for_software(call: &Call, rows: &[Row]) -> BTreeSet<String> {
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
-    call.run_account_action(
-        &session.to_bare(),
-        AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
-    )
-    .await?;
+    call.close_sessions(&session.to_bare(), session.resource()).await?;
     done!("session-closed", "Closed {session}.", session)
 }
 

@@ -9,6 +9,7 @@ use vesta_engine::admin_requests::{CheckLogin, LoginCheck, RevokeTokens};
 use vesta_engine::login::{Authenticator, Identity, Policy};
 use vesta_engine::{Store, Timestamp};
 use vesta_identity::jwt::{AppTokens, PROVIDER_NAME};
+use vesta_management::permit::NamePermit;
 use vesta_xmpp::BareJid;
 
 use super::providers::{Switch, configure_provider, misconfigured, numbered_steps, show_provider};
@@ -125,8 +126,9 @@ fn handover_remedy(account: &BareJid) -> String {
 /// The test's step that says whether the account admits a valid token.
 async fn check_account(call: &Call, identity: &Identity, issued_at: Option<Timestamp>) -> Result<TestStep> {
     let account = &identity.account;
+    let is_listed = call.is_listed_in_file(account) || call.is_listed_at_run_time(account).await?;
     Ok(match call.store.access(account).await? {
-        None if call.router.engine().is_privileged(account) => Err(format!(
+        None if is_listed || call.router.engine().is_privileged(account) => Err(format!(
             "a token cannot create {account}, which has privileges; if it is this user's, run `vesta ctl jwt add-user {account}`"
         )),
         None => Ok(format!("the first login will create {account}")),
@@ -183,7 +185,8 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
     }
     let exists = call.store.access(&account).await?.is_some();
     if !exists {
-        let is_created = create_account(&call, &account, name, &policy).await?;
+        let permit = call.to_module_call().permit_name(&account).await?;
+        let is_created = create_account(&call, &permit, name, &policy).await?;
         if is_created {
             return done!("account-created", "Created {account}.", account);
         }
@@ -196,8 +199,7 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
 }
 
 /// Creates an account for the app's user. Returns `false` if the user's first login has created it meanwhile.
-async fn create_account(call: &Call, account: &Account, full_name: Option<String>, policy: &Policy) -> Result<bool> {
-    call.check_may_assign_name(&call.caller, account).await?;
+async fn create_account(call: &Call, account: &NamePermit, full_name: Option<String>, policy: &Policy) -> Result<bool> {
     call.end_retirement(account).await?;
     // `FN` is the vCard field for the full name.
     let profile = Vec::from_iter(full_name.map(|name| ("FN".to_owned(), name)));

@@ -3,12 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
-use vesta_engine::admin_requests::SetProvider;
 use vesta_engine::login::{INTERNAL_PROVIDER, RevocationCause};
+use vesta_modules::destruction::Act;
 use vesta_modules::xep0054_vcard::commands as profiles;
 use vesta_modules::xep0054_vcard::commands::Profile;
 use vesta_storage::administration::users::StoredUser;
-use vesta_wire::administration::AccountAction;
 
 use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Effect, Grant, Registry};
@@ -189,14 +188,15 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
     if profile != Profile::default() {
         profiles::check_enabled(&call.to_module_call(), account.domain()).map_err(|error| error.at("name"))?;
     }
-    let allowed = call.check_may_assign_name(&call.caller, &account).await;
+    let permit = call.to_module_call().permit_name(&account).await;
     // `at` names the input field that an error is about.
-    allowed.map_err(|error| if error.kind == ErrorKind::Forbidden { error.at("account") } else { error })?;
-    let created = call.run_account_action(&account, AccountAction::Create { password: password.0 }).await;
-    created.map_err(attribute_to("account", "domain-"))?;
+    let permit =
+        permit.map_err(|error| if error.kind == ErrorKind::Forbidden { error.at("account") } else { error })?;
+    call.create_account(&permit, password.0).await.map_err(attribute_to("account", "domain-"))?;
     if let Err(error) = set_up_account(&call, &account, profile, locked).await {
         // Remove the account again, so that a failure leaves nothing behind.
-        call.run_account_action(&account, AccountAction::Remove).await.map_err(|cause| {
+        let removal = call.remove_account_as(&account, Act::RemoveAccount { has_messages: false });
+        removal.await.map_err(|cause| {
             cause.kind.because(notice!(
                 "account-incomplete",
                 "{account} is incomplete ({error}), and could not be removed again: {cause}",
@@ -239,6 +239,8 @@ struct UserUpdate {
     email: Option<String>,
     /// Whether it is locked. A lock ends the account's sessions and tokens.
     locked: Option<bool>,
+    /// When the lock of `locked` ends. Default: when the account is unlocked.
+    locked_until: Option<Time>,
     /// A new password. It ends the account's sessions and tokens.
     password: Option<Password>,
 }
@@ -254,18 +256,21 @@ fn updated_field(new: Option<String>, old: &Option<String>) -> Option<String> {
 
 async fn update(
     call: Call,
-    UserUpdate { account, name, email, locked, password }: UserUpdate,
+    UserUpdate { account, name, email, locked, locked_until, password }: UserUpdate,
 ) -> Result<Saved<Details>> {
     let is_locked = require_account(&call, &account).await?.is_locked;
-    // `remove_lock` checks this too, but only after the password has been changed.
-    if locked == Some(false) {
+    let end = locked_until.map(|time| time.0);
+    // A script may write back the lock that it has read.
+    let needs_lock = locked == Some(true) && (!is_locked || call.lock_end(&account).await?.map(|time| time.0) != end);
+    // Changing the lock checks this too, but only after the password has been changed.
+    if locked == Some(false) || (needs_lock && end.is_some()) {
         call.check_may_unlock(&call.caller, &account).await?;
     }
     if let Some(password) = password {
-        call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
+        call.set_password(&call.permit_takeover(&call.caller, &account).await?, password.0).await?;
     }
     match locked {
-        Some(true) if !is_locked => lock_until(&call, &account, NO_END).await?,
+        Some(true) if needs_lock => lock_until(&call, &account, end).await?,
         Some(false) if is_locked => remove_lock(&call, &account).await?,
         _ => {}
     }
@@ -287,7 +292,7 @@ struct NewPassword {
 }
 
 async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
-    call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
+    call.set_password(&call.permit_takeover(&call.caller, &account).await?, password.0).await?;
     done!("password-changed", "{account} has a new password.", account)
 }
 
@@ -359,8 +364,8 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
             );
         }
     };
-    let request = SetProvider { provider: provider.into(), password };
-    call.request(&account, request).await.map_err(attribute_to("password", "password-"))?;
+    let permit = call.permit_takeover(&call.caller, &account).await?;
+    call.set_provider(&permit, provider, password).await.map_err(attribute_to("password", "password-"))?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
     let roles = call.store.roles(Some(&account), ALL_DOMAINS).await?;
@@ -377,10 +382,14 @@ async fn lock_until(call: &Call, account: &Account, end: Option<u64>) -> Result<
     if call.caller.account.as_ref() == Some(account) {
         return Err(invalid!("own-account-lock", "you cannot lock your own account"));
     }
-    call.store_lock(&call.caller, account, end).await?;
+    if end.is_some() {
+        call.require_feature_level(vesta_wire::levels::SECOND_FACTOR_AND_TIMED_LOCKS)?;
+    }
+    call.store_lock(&call.caller, &call.permit_takeover(&call.caller, account).await?, end).await?;
     call.revoke_logins(account, RevocationCause::Lock).await?;
     // For `revoke_logins`, a shard leader of release 0.1.1 revokes only the tokens, so close the sessions explicitly.
-    call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await.map(drop)
+    let all_resources = None;
+    call.close_sessions(account, all_resources).await
 }
 
 /// Unlocks the account, if it is locked.
@@ -390,7 +399,7 @@ async fn remove_lock(call: &Call, account: &Account) -> Result<()> {
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end
         // them now.
         call.revoke_logins(account, RevocationCause::Lock).await?;
-        call.delete_lock(account).await?;
+        call.delete_lock(&call.permit_takeover(&call.caller, account).await?).await?;
     }
     Ok(())
 }
@@ -412,7 +421,6 @@ async fn lock(call: Call, NewLock { account, duration }: NewLock) -> Result<Done
         lock_until(&call, &account, NO_END).await?;
         return done!("account-locked", "Locked {account}.", account);
     };
-    call.require_feature_level(vesta_wire::levels::SECOND_FACTOR_AND_TIMED_LOCKS)?;
     lock_until(&call, &account, Some(end)).await?;
     done!("account-locked-until", "Locked {account} until {until}.", account, until = Time(end))
 }
@@ -430,7 +438,7 @@ async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     }
     // A removal frees the name, so it would undo a higher role's lock.
     call.check_may_unlock(&call.caller, &account).await?;
-    call.run_account_action(&account, AccountAction::Remove).await?;
+    call.remove_account_unless_kept(&account).await?;
     done!("account-removed", "Removed {account}.", account)
 }
 

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
+use vesta_engine::hooks::Privilege;
 use vesta_engine::rename::Rename;
 use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 use vesta_wire::levels;
@@ -42,7 +43,7 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
         invalid!("user-name-invalid", "{new_name:?} is not a user name without a domain: {cause}").at("new_name")
     })?;
     let rename = Rename { old: account.0.clone(), new: new.to_bare() };
-    call.check_may_manage(&call.caller, &rename.new).await?;
+    let permit = call.to_module_call().permit_name(&rename.new).await?;
     // A pending rename has passed these checks already, and only needs to be completed.
     if !rename::is_pending(&call, &rename).await? {
         require_account(&call, &account).await?;
@@ -53,7 +54,7 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
         check_names(&call, &rename).await?;
         check_rules(&call, &rename)?;
         check_account(&call, &account).await?;
-        rename::begin(&call, &rename).await?;
+        rename::begin(&call, &account, &permit).await?;
     }
     rename::complete(&call.admin, &rename).await.map_err(|error| {
         let Rename { old, new } = &rename;
@@ -75,19 +76,22 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     if call.store.account_exists(new).await? || call.store.pending_rename(new).await?.is_some() {
         return Err(rename::name_taken_error(new));
     }
-    call.check_may_assign_name(&call.caller, new).await?;
     // A rename updates the run-time settings, but cannot update the configuration file.
     let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
-    let loses_privileges =
-        call.config.admins.contains(old) || (!privileges_follow && call.router.engine().is_privileged(old));
+    let loses_privileges = call.config.admins.contains(old) || (!privileges_follow && has_privileges(call, old));
     if loses_privileges {
         return Err(privileged_name_error(old));
     }
-    let gains_privileges = call.config.admins.contains(new) || call.router.engine().is_privileged(new);
+    let gains_privileges = call.config.admins.contains(new) || has_privileges(call, new);
     if gains_privileges {
         return Err(privileged_name_error(new));
     }
     Ok(())
+}
+
+/// Whether the name has a privilege beyond getting a rule's reports, for which a name's permit suffices.
+fn has_privileges(call: &Call, name: &BareJid) -> bool {
+    call.router.engine().privileges(name).iter().any(|(_, privilege)| *privilege != Privilege::Reports)
 }
 
 fn privileged_name_error(name: &BareJid) -> Error {

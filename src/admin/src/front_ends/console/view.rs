@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::request::{ConsoleRequest, Parameters, parameter_values};
 use super::{list, navigation};
-use crate::command_registry::{Command, Effect, Field, router_stopping};
+use crate::command_registry::{AccountUse, Command, Effect, Field, router_stopping};
 use crate::commands::all::{command, commands};
 use crate::error::{Error, ErrorKind, Result};
 use crate::support::pages::{self, query_arguments, template_error, to_value};
@@ -132,21 +132,23 @@ impl View {
         }
     }
 
-    /// Whether a page offers a command. A change is not offered for an account with more rights than the caller. If the
-    /// account's rights cannot be read, the command is offered, and reports the failure when it runs.
+    /// Whether a page offers a command. It is not offered for an account whose rights would refuse it. If the account's
+    /// rights cannot be read, the command is offered, and reports the failure when it runs.
     fn can(&self, name: &str, input: Parameters) -> Result<Value> {
         if !self.request.may_run(name) {
             return Ok(false.into());
         }
-        let is_offered = command(name)?.is_read() || !input.iter().any(|(_, value)| self.is_protected_account(value));
-        Ok(is_offered.into())
+        let command = command(name)?;
+        let mut subjects = input.iter().filter(|(field, _)| !command.is_read() || field == "account");
+        let is_refused = subjects.any(|(_, value)| self.is_protected_account(value, command.account_use()));
+        Ok((!is_refused).into())
     }
 
-    /// Whether the text is the address of an account that is known to have more rights than the caller.
-    fn is_protected_account(&self, text: &str) -> bool {
+    /// Whether the text is the address of an account that is known to have too many rights for this use.
+    fn is_protected_account(&self, text: &str, usage: AccountUse) -> bool {
         let ConsoleRequest { admin, caller, .. } = &self.request;
         let Ok(address) = vesta_xmpp::Jid::parse(text) else { return false };
-        let check = self.wait(admin.check_may_manage(caller, &address.to_bare()));
+        let check = self.wait(admin.check_account_use(caller, &address.to_bare(), usage));
         check.is_err_and(|error| error.kind == ErrorKind::Forbidden)
     }
 

@@ -11,7 +11,6 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 use vesta_engine::Store;
 use vesta_engine::login::{INTERNAL_PROVIDER, Outcome, Policy};
-use vesta_wire::administration::AccountAction;
 use vesta_xmpp::jid::JidError;
 use vesta_xmpp::{BareJid, Secret};
 
@@ -138,10 +137,11 @@ impl FirstAdministrator {
     }
 
     /// Bypasses the command `user.add`, which would audit each attempt while the account's shard has no leader yet.
-    async fn create_account(&self, admin: &Admin) -> Result<()> {
+    async fn create_account(&self, admin: &Arc<Admin>) -> Result<()> {
         let password = self.password(admin)?;
         admin.store.set_deployment_secret(MARKER, STARTED).await?;
-        admin.run_account_action(&self.account, AccountAction::Create { password }).await?;
+        let name = admin.unrestricted_module_call().permit_name(&self.account).await?;
+        admin.create_account(&name, password).await?;
         let input = json!({ "account": self.account.as_str() });
         audit::record_entry(admin, &caller(), "user.add", self.account.domain(), &input, None).await;
         Ok(())

@@ -10,7 +10,7 @@ use vesta_engine::Store;
 use vesta_storage::administration::access::{LOCK_END_KEY, lock_end_value};
 use vesta_xmpp::BareJid;
 
-use crate::command_registry::{Caller, Role};
+use crate::command_registry::{Caller, Role, TakeoverPermit};
 use crate::error::Result;
 use crate::services::audit;
 use crate::state::Admin;
@@ -78,7 +78,7 @@ impl Admin {
 
     /// Locks the account, until `end` if that is given. Records the caller's role with the lock, unless a higher role
     /// has locked the account already.
-    pub(crate) async fn store_lock(&self, caller: &Caller, account: &BareJid, end: Option<u64>) -> Result<()> {
+    pub(crate) async fn store_lock(&self, caller: &Caller, account: &TakeoverPermit, end: Option<u64>) -> Result<()> {
         // A lock with an end would let a higher role's lock expire, so it counts as unlocking.
         if end.is_some() {
             self.check_may_unlock(caller, account).await?;
@@ -90,7 +90,7 @@ impl Admin {
         Ok(self.store.set_locked(account, true).await?)
     }
 
-    pub(crate) async fn delete_lock(&self, account: &BareJid) -> Result<()> {
+    pub(crate) async fn delete_lock(&self, account: &TakeoverPermit) -> Result<()> {
         self.store.set_locked(account, false).await?;
         self.store.put_value_unfenced(account, LOCK_END_KEY, None).await?;
         Ok(self.store.put_value_unfenced(account, LOCK_ROLE_KEY, None).await?)

@@ -18,7 +18,7 @@ use vesta_xmpp::BareJid;
 
 pub use self::first_administrator::FirstAdministrator;
 pub(crate) use self::login::parse_login_name;
-pub use self::rights::ConfiguredAdministrators;
+pub use self::rights::{ConfiguredAdministrators, ReportRecipients};
 pub use crate::command_registry::Caller;
 use crate::error::Result;
 use crate::state::Admin;
@@ -31,13 +31,16 @@ impl Admin {
     }
 
     /// Returns the account's current credential generation (a counter that rises when its logins are revoked). Returns
-    /// `None` if the account is missing, locked or disabled, or if a credential from generation `issued` has been
-    /// revoked. For a new login, `issued` is `None`.
+    /// `None` if the account is missing, locked or disabled, if its domain is suspended, or if a credential from
+    /// generation `issued` has been revoked. For a new login, `issued` is `None`.
     pub(crate) async fn validate_credential_generation(
         &self,
         account: &BareJid,
         issued: Option<CredentialGeneration>,
     ) -> Result<Option<CredentialGeneration>> {
+        if self.is_suspended(account.domain()) {
+            return Ok(None);
+        }
         let access = self.store.access(account).await?;
         Ok(access.filter(|access| access.check_credential(issued).is_ok()).map(|access| access.generation))
     }

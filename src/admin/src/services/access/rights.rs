@@ -1,6 +1,7 @@
 //! An account's rights, from all their sources: the role table, the configuration and identity providers' groups
 //! (threat T49).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use vesta_engine::hooks::{Hooks, Privilege};
@@ -30,6 +31,36 @@ impl Module for ConfiguredAdministrators {
         let host = hooks.host().domain.clone();
         for account in self.0.iter().filter(|account| account.domain() == host) {
             hooks.grant_privilege(account.clone(), Privilege::Administrator);
+        }
+    }
+}
+
+/// Registers the accounts that filter rules notify. A rule can quote the messages of any host, so these accounts have
+/// their privilege at each. A disabled rule counts too, because its reports stay in the accounts' archives.
+pub struct ReportRecipients(Vec<BareJid>);
+
+impl ReportRecipients {
+    /// Collects the accounts in the rules' `notify` lists.
+    pub fn new(plugins: &vesta_plugins::Config) -> Self {
+        let listed = plugins.rules.iter().flat_map(|rule| &rule.notify);
+        // The configuration's validation has refused any other item.
+        let accounts = BTreeSet::from_iter(listed.filter_map(|item| BareJid::parse(item.trim()).ok()));
+        Self(Vec::from_iter(accounts))
+    }
+}
+
+impl Module for ReportRecipients {
+    fn name(&self) -> &'static str {
+        "report_recipients"
+    }
+
+    fn specs(&self) -> &'static [Spec] {
+        &[]
+    }
+
+    fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        for account in &self.0 {
+            hooks.grant_privilege(account.clone(), Privilege::Reports);
         }
     }
 }

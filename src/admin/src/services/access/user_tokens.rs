@@ -11,7 +11,7 @@ use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
 
 use super::tokens::{SESSION_IDLE_TIMEOUT_MS, SESSION_LIFETIME_MS, expired_error};
-use crate::command_registry::{Caller, Grant, ParentToken, Role};
+use crate::command_registry::{AccountUse, Caller, Grant, ParentToken, Role};
 use crate::error::Result;
 use crate::state::Admin;
 use crate::support::crypto::digest;
@@ -129,7 +129,7 @@ impl Admin {
     /// A digest of the account's rights and password. A reset link stores it, and ends when it changes. It covers the
     /// rights because those from the configuration can rise without a new credential generation.
     async fn reset_fingerprint(&self, account: &BareJid) -> Result<String> {
-        let grants = self.effective_grants(account).await?.into_iter();
+        let grants = self.exposed_grants(account, AccountUse::TakeOver).await?.into_iter();
         let mut parts =
             Vec::from_iter(grants.map(|it| format!("{} {}", it.role.name(), it.domain.unwrap_or_default())));
         parts.sort();
@@ -152,7 +152,7 @@ impl Admin {
             ResetOrigin::Email(address) => name = format!("{name} {}", digest(address)),
             ResetOrigin::Administrator(caller) => {
                 // The account's rights may have risen between the command's authorization and the fingerprint.
-                self.check_may_manage(caller, account).await?;
+                self.check_account_use(caller, account, AccountUse::TakeOver).await?;
                 // This token only becomes the link's parent. Nobody gets its secret.
                 let secret = self.issue_token(caller, ISSUER_KIND, "", &caller.grant, lifetime_ms).await?;
                 let (StoredToken { hash, expires_at, .. }, depth) = self.find_valid_token(ISSUER_KIND, &secret).await?;

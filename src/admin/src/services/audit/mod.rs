@@ -25,7 +25,7 @@ use tokio::time::timeout;
 use vesta_common::jobs::Schedule;
 use vesta_storage::audit::Entry;
 
-use crate::command_registry::{Call, Caller, Command, Input, text_of};
+use crate::command_registry::{AuthorizedInput, Call, Caller, Command, Input, text_of};
 use crate::error::{Notice, Result};
 use crate::state::Admin;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key, redact_url};
@@ -99,7 +99,12 @@ fn failure_of<T>(outcome: &Result<T>) -> Option<Notice> {
 
 /// Runs a command if its audit entry can be written. An app's back end runs some commands as often as its users chat,
 /// so a call that repeats an audited one within the same hour needs no entry (see `repeats`).
-pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
+pub(crate) fn run_command(
+    command: &Command,
+    call: Call,
+    domain: String,
+    input: AuthorizedInput,
+) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
         let admin = call.admin.clone();
         let repeat_key = repeats::key(&call.caller, command, &input, now());

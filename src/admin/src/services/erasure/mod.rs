@@ -17,7 +17,7 @@ mod unarchived;
 use vesta_engine::Store;
 use vesta_engine::message_store::StoredId;
 use vesta_management::personal_data::Erasure;
-use vesta_wire::administration::AccountAction;
+use vesta_modules::destruction::Act;
 use vesta_xmpp::BareJid;
 
 use super::audit;
@@ -91,7 +91,7 @@ async fn complete_renames(admin: &Call, account: &BareJid) -> Result<()> {
 async fn remove_account(admin: &Call, account: &BareJid, erasure: &mut Erasure) -> Result<bool> {
     let account_existed = admin.store.account_exists(account).await?;
     if account_existed {
-        admin.run_account_action(account, AccountAction::Remove).await?;
+        admin.remove_account_as(account, Act::Erase).await?;
     }
     // A router of an older release refuses the request to finish the account's removal now, and completes the removal
     // later.

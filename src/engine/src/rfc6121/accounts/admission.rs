@@ -110,8 +110,10 @@ async fn provision_for_login(
             return Ok(Some(SaslCondition::NotAuthorized));
         }
     }
-    if identity.provider == JWT_PROVIDER && context.is_privileged() && !context.account_exists().await? {
-        tracing::warn!(account = %identity.account, "login refused: an app's token cannot create an account with privileges; if the name is this user's, run `vesta ctl jwt add-user`");
+    // An app's users often choose their own names.
+    let creates_app_user = identity.provider == JWT_PROVIDER && !context.account_exists().await?;
+    if creates_app_user && (context.is_privileged() || super::lifecycle::is_name_listed(context).await?) {
+        tracing::warn!(account = %identity.account, "login refused: an app's token cannot create an account that a setting or rule lists; if the name is this user's, run `vesta ctl jwt add-user`");
         context.count_event("login", "foreign_account", 1);
         return Ok(Some(SaslCondition::NotAuthorized));
     }

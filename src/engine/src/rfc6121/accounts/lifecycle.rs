@@ -261,6 +261,18 @@ pub(super) async fn is_name_retired(context: &mut Context<'_>) -> Result<bool, A
     Ok(false)
 }
 
+/// Whether a setting grants or sends something to the name, so that a user must not choose it for a new account.
+pub(super) async fn is_name_listed(context: &mut Context<'_>) -> Result<bool, AccountError> {
+    // A pending removal takes the name out of the run-time settings.
+    finish_removal(context).await?;
+    for guard in &context.hooks.name_guards {
+        if guard.is_listed(&context.account.jid).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Reports the removal to the name guards, which keep the next owner of a name from inheriting the rights that settings
 /// grant to that name.
 async fn notify_name_guards(context: &Context<'_>) -> Result<(), AccountError> {
@@ -331,17 +343,21 @@ pub(crate) fn random_salt(ports: &dyn Ports) -> Vec<u8> {
 }
 
 impl Context<'_> {
-    /// Creates the account for a user who has chosen its name. `password` is not yet normalized.
+    /// Creates the account for a user who has chosen its name. A name that a setting lists counts as taken. `password`
+    /// is not yet normalized.
     ///
     /// # Errors
     /// See [`AccountError`].
     pub async fn create_account(&mut self, password: &Secret) -> Result<(), AccountError> {
+        if is_name_listed(self).await? {
+            return Err(AccountError::Exists);
+        }
         let credentials = self.prepare_registration(password).await?;
         register(self, &credentials).await
     }
 
     /// Checks a name and password like [`Context::create_account`], but only derives the verifiers. The account may
-    /// exist.
+    /// exist, and a setting may list its name.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -350,7 +366,8 @@ impl Context<'_> {
         derive_credentials(self, password).await
     }
 
-    /// Creates the account with the result of [`Context::prepare_registration`].
+    /// Creates the account with the result of [`Context::prepare_registration`], after an administrator has approved
+    /// its name.
     ///
     /// # Errors
     /// See [`AccountError`].
