@@ -10,7 +10,11 @@ const COMMANDS_NS: &str = "http://jabber.org/protocol/commands";
 
 /// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is
 /// only started.
-async fn execute_ad_hoc_command(player: &mut TestClient, name: &str, fields: Option<&[(&str, &str)]>) -> String {
+pub(super) async fn execute_ad_hoc_command(
+    player: &mut TestClient,
+    name: &str,
+    fields: Option<&[(&str, &str)]>,
+) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let form = fields.map(|fields| {
         format!("<x xmlns='jabber:x:data' type='submit'>{}</x>", String::from_iter(fields.iter().map(field)))
