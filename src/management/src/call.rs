@@ -135,7 +135,8 @@ pub trait Server: Send + Sync {
         Ok(None)
     }
 
-    /// Removes an account. Fails with a conflict if the account has messages that its host must keep. Fails if it has more rights than the caller.
+    /// Removes an account. Fails with a conflict if the account has messages that its host must keep, and is
+    /// forbidden if the account has more rights than the caller.
     async fn remove_account(&self, account: &BareJid) -> Result<()>;
 
     /// Deletes the files in a folder of the file storage, and returns how many it could delete.
