@@ -15,11 +15,12 @@ use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::AccountRecord;
 use vesta_engine::{DomainKind, RouteTable, Store, StoreError, admin_requests};
-use vesta_management::coded::{self, none_if_not_found};
+use vesta_management::coded::{self, ErrorKind, none_if_not_found};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
+use crate::destruction::{Act, Guard, has_archived_messages};
 use crate::manifest::Manifest;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[]).with_declarations(declare);
@@ -110,14 +111,24 @@ async fn remove_if_abandoned(call: &CommandContext, account: &BareJid) -> coded:
     if !is_offline {
         return Ok(false);
     }
-    let removed = none_if_not_found(call.remove_account(account).await.map_err(Into::into))?;
-    Ok(removed.is_some())
+    match call.remove_account(account).await {
+        Ok(()) => Ok(true),
+        // A conflict means that the guest's messages are kept. A later run removes the guest once they have expired.
+        Err(error) if matches!(error.kind, ErrorKind::NotFound | ErrorKind::Conflict) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
-/// Removes a guest's account if it has no session. Accounts created before the host became anonymous are kept.
+/// Removes a guest's account if it has no session, and no messages that the host must keep. Accounts created before
+/// the host became anonymous stay.
 async fn remove_guest(context: &mut Context<'_>) -> Result<(), AccountError> {
-    if context.session_count() == 0 && context.read_value(&identity_key("anonymous")).await?.is_some() {
-        context.remove_account().await?;
+    if context.session_count() > 0 || context.read_value(&identity_key("anonymous")).await?.is_none() {
+        return Ok(());
+    }
+    context.wait_for_writes().await?;
+    let has_messages = has_archived_messages(context.store(), &context.account.jid).await?;
+    if let Ok(permit) = Guard::for_user(context).may_destroy(Act::RemoveAccount { has_messages }) {
+        permit.remove_own_account(context).await?;
     }
     Ok(())
 }

@@ -23,6 +23,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::{RetractedMessages, Scan, Tombstone};
+use crate::destruction::{Act, Guard, Permit};
 use crate::entity::parse_stored_xml;
 use crate::senders::{Senders, is_local_occupant};
 
@@ -62,12 +63,9 @@ fn conversation(view: View, peer: Option<&BareJid>) -> StoredQuery {
 }
 
 /// A tombstone that says that the retraction with this `id` has withdrawn the message just now.
-fn tombstone(context: &Context<'_>, id: &str, keeps_original: bool) -> Tombstone {
+fn tombstone(context: &Context<'_>, id: &str, permit: Option<Permit>) -> Tombstone {
     let stamp = DateTime::from_unix_ms(context.now().0).to_string();
-    Tombstone {
-        notices: vec![Element::new(ns::RETRACTION, "retracted").with("id", id).with("stamp", stamp)],
-        keeps_original,
-    }
+    Tombstone { notices: vec![Element::new(ns::RETRACTION, "retracted").with("id", id).with("stamp", stamp)], permit }
 }
 
 /// The account's last search for a retracted message that found nothing.
@@ -107,8 +105,8 @@ impl Retractor {
             let Some(stored) = find_newest(context, scan, is_one_page, is_target).await? else { continue };
             if !is_tombstone(&stored.stanza) {
                 let retraction_id = stanza.id.as_deref().unwrap_or(&target_id);
-                let keeps_original = self.keeps_retracted_content(context.store()).await?;
-                tombstone(context, retraction_id, keeps_original).store_within(context, &stored, query, tenure).await?;
+                let permit = self.permit_for_author(context).await?;
+                tombstone(context, retraction_id, permit).store_within(context, &stored, query, tenure).await?;
             }
             return Ok(());
         }
@@ -117,13 +115,12 @@ impl Retractor {
         Ok(())
     }
 
-    /// Whether the tombstone of a retracted message keeps the content for audited searches.
-    async fn keeps_retracted_content(&self, store: &dyn Store) -> Result<bool, StoreError> {
-        match self.policy {
-            RetractedMessages::Auto => store.has_kept_retracted_messages().await,
-            RetractedMessages::Keep => Ok(true),
-            RetractedMessages::Delete => Ok(false),
+    /// The permit to destroy a message that its author retracts. `None` if the content is kept for audited searches.
+    async fn permit_for_author(&self, context: &Context<'_>) -> Result<Option<Permit>, StoreError> {
+        if self.policy == RetractedMessages::Auto && context.store().has_kept_retracted_messages().await? {
+            return Ok(None);
         }
+        Ok(Guard::for_user(context).may_destroy(Act::Retract).ok())
     }
 }
 
@@ -234,8 +231,8 @@ fn other_party(message: &Element, account: &BareJid) -> BareJid {
 impl Respond<Remove, Error> for Retractor {
     async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> Result<(), Error> {
         let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
-        let keeps_original = self.policy == RetractedMessages::Keep;
-        tombstone(context, &context.random_id(), keeps_original).store(context, &stored, conversation).await?;
+        let permit = Guard::for_user(context).may_destroy(Act::Retract).ok();
+        tombstone(context, &context.random_id(), permit).store(context, &stored, conversation).await?;
         Ok(())
     }
 }

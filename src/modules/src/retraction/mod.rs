@@ -31,6 +31,7 @@ use vesta_xmpp::{Element, ns};
 
 pub(crate) use self::direct::{declare, message_removed, no_message, register, remove_from_both_archives};
 pub(crate) use self::scan::Scan;
+use crate::destruction::Permit;
 
 const BATCH_SIZE: u32 = 250;
 
@@ -41,7 +42,7 @@ pub enum RetractedMessages {
     /// Deleted, except that a database from before release 0.1.3 keeps one-to-one messages.
     #[default]
     Auto,
-    /// Kept for audited archive searches.
+    /// Kept for audited archive searches. Only retention and an erasure destroy archived messages.
     Keep,
     /// Deleted.
     Delete,
@@ -51,8 +52,8 @@ pub enum RetractedMessages {
 pub(crate) struct Tombstone {
     /// The children that say who has retracted the message, and when.
     pub(crate) notices: Vec<Element>,
-    /// Whether the tombstone keeps the message's content for audited searches.
-    pub(crate) keeps_original: bool,
+    /// Without a permit, the tombstone keeps the message's content for audited searches.
+    pub(crate) permit: Option<Permit>,
 }
 
 impl Tombstone {
@@ -60,6 +61,7 @@ impl Tombstone {
     fn replace(&self, stored: &StoredMessage, message: &Element, version: Version) -> StoredMessage {
         let is_direct = message.attribute("type") != Some("groupchat");
         let was_retracted = is_tombstone(&stored.stanza);
+        let keeps_original = self.permit.is_none();
         let mut children = Vec::new();
         for child in message.children() {
             match (child.namespace(), child.name()) {
@@ -69,7 +71,7 @@ impl Tombstone {
                 (ns::STANZA_ID, "origin-id") | (ns::MUC_USER, "x") if is_direct => {
                     children.push(child.without_content());
                 }
-                (audit::NAMESPACE, "original") if was_retracted && self.keeps_original => children.push(child.clone()),
+                (audit::NAMESPACE, "original") if was_retracted && keeps_original => children.push(child.clone()),
                 _ => {}
             }
         }
@@ -77,7 +79,7 @@ impl Tombstone {
             children.push(Element::new(audit::NAMESPACE, "correction"));
         }
         children.extend_from_slice(&self.notices);
-        if self.keeps_original && !was_retracted {
+        if keeps_original && !was_retracted {
             children.push(audit::original(message));
         }
         let tombstone = message.without_content().with_children(children);

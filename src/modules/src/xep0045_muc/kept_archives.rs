@@ -1,4 +1,5 @@
-//! Keeps a temporary room's archive for administrators after the room has ended.
+//! Keeps a room's archive for administrators after the room has ended: that of a temporary room, or of any room at a
+//! host that keeps all messages.
 //!
 //! The messages move to an entity of the same service, `NAME~TIME~RANDOM`, which is no room. So searches, retention and
 //! erasure cover them like any other archive, and a later room of that name inherits nothing.
@@ -11,12 +12,12 @@ use vesta_management::{CommandContext, coded};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element};
 
-use super::messages::ARCHIVE_QUERY;
 use super::requests::RemoveArchive;
 use super::room::ROOM_KEY;
 use super::room::authors::Mark;
 use super::room::stored::{is_persistent, secret_of};
 use crate::catalog::UPDATE_INTERVAL;
+use crate::destruction::{Act, Guard, has_archived_messages};
 use crate::entity::{hash_name, stored_values};
 use crate::xep0313_archive::TemporaryRooms;
 
@@ -37,34 +38,42 @@ fn check_key(now: Timestamp) -> String {
     format!("ended-room-check:{}", second_of_day / UPDATE_INTERVAL.as_secs())
 }
 
-/// Moves the messages of the context's room aside, if it is temporary and the policy keeps them.
+/// Moves the messages of the context's room aside, unless they may be destroyed with the room. `policy` can keep those
+/// of a temporary room even then.
 pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> Result<(), StoreError> {
     let store = context.store();
     let room = context.account.jid.clone();
+    let must_keep = Guard::for_user(context).may_destroy(Act::RemoveRoom).is_err();
     // A router of an earlier release would take the archive for an incomplete room, and delete it.
-    if policy == TemporaryRooms::Delete || !context.all_routers_support(ClusterFeature::KeptArchives) {
+    let may_keep = policy != TemporaryRooms::Delete && context.all_routers_support(ClusterFeature::KeptArchives);
+    if !must_keep && !may_keep {
         return Ok(());
     }
     context.wait_for_writes().await?;
-    let is_archive_empty = store.log_page(&room, &ARCHIVE_QUERY).await?.is_empty();
-    if is_archive_empty {
-        return Ok(());
-    }
-    // `Auto` keeps no archives in a database from before release 0.1.3. Such a database is recognised by its mark for
-    // keeping retracted messages.
-    if policy == TemporaryRooms::Auto && store.has_kept_retracted_messages().await? {
+    if !has_archived_messages(store, &room).await? {
         return Ok(());
     }
     let mut values = store.all_data(&room).await?;
-    let temporary_record = values.iter().find(|(key, record)| key == ROOM_KEY && !is_persistent(record));
-    let Some(secret) = temporary_record.and_then(|(_, record)| secret_of(record)) else { return Ok(()) };
+    let record = values.iter().find(|(key, _)| key == ROOM_KEY).map(|(_, record)| record);
+    if !must_keep {
+        let is_temporary = record.is_some_and(|it| !is_persistent(it));
+        // `Auto` keeps no archives in a database from before release 0.1.3. Such a database is recognised by its mark
+        // for keeping retracted messages.
+        if !is_temporary || (policy == TemporaryRooms::Auto && store.has_kept_retracted_messages().await?) {
+            return Ok(());
+        }
+    }
+    let secret = record.and_then(|it| secret_of(it)).unwrap_or_default();
     // The archive inherits the room's retention and its marks of moderations, and gets the keys by which it is found.
     values.retain(|(key, _)| key == RETENTION_DAYS_KEY || key.starts_with(Mark::Moderation.key_prefix()));
     values.push((KEPT_ARCHIVE_KEY.into(), Element::new("", "room").with("secret", secret).to_bytes("")));
     values.push((name_key(&room), Default::default()));
     values.push((check_key(context.now()), Default::default()));
     let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
-    context.move_messages(&new_address(context)?, changes).await?;
+    let is_moved = context.move_messages(&new_address(context)?, changes).await?;
+    if must_keep && !is_moved {
+        return Err(StoreError::Broken(format!("cannot keep the archive of {room}")));
+    }
     Ok(())
 }
 
@@ -107,7 +116,7 @@ pub(super) async fn remove(context: &mut Context<'_>) -> Result<(), StoreError> 
 /// Deletes the archives that are due for a check and have no message left.
 pub(super) async fn remove_empty(call: &CommandContext, service: &BareJid) -> coded::Result<()> {
     for (archive, _) in stored_values(call.database(), service.as_str(), &check_key(call.now())).await? {
-        if call.database().log_page(&archive, &ARCHIVE_QUERY).await?.is_empty() {
+        if !has_archived_messages(call.database(), &archive).await? {
             call.request(&archive, RemoveArchive {}).await?;
         }
     }

@@ -99,11 +99,12 @@ pub struct Config {
     /// Days after which archived messages are deleted, also in rooms. 0 keeps them forever.
     pub retention_days: u32,
     /// What happens to the content of a retracted or removed message, also in rooms. Users never see it again. `keep`
-    /// shows it in audited archive searches. `auto` is `delete`, except that a database from before release 0.1.3 keeps
-    /// retracted one-to-one messages.
+    /// shows it in audited archive searches, and lets only retention and an erasure destroy archived messages. `auto`
+    /// is `delete`, except that a database from before release 0.1.3 keeps retracted one-to-one messages.
     pub retracted_messages: RetractedMessages,
     /// What happens to a temporary room's archive when the room ends. `keep` shows it in audited archive searches until
-    /// its retention ends. `auto` is `keep`, except with a database from before release 0.1.3.
+    /// its retention ends. `auto` is `keep`, except with a database from before release 0.1.3. With
+    /// `retracted_messages = "keep"`, the archive is always kept.
     pub temporary_rooms: TemporaryRooms,
     /// Messages per page if the client requests no page size.
     pub page_default: u32,
@@ -224,6 +225,9 @@ impl Module for Archive {
             hooks.account.feature(pages::FULL_TEXT_FEATURE);
         }
         set_retention(self.config.retention_days, hooks);
+        if self.config.retracted_messages == RetractedMessages::Keep {
+            hooks.keep_all_messages();
+        }
         hooks.outbound_message(Order::Records, self.clone());
         hooks.inbound_message(Order::Records, self.clone());
         crate::retraction::register(hooks, self.config.retracted_messages);

@@ -4,6 +4,7 @@ use std::io::Read;
 use std::path::Path;
 
 use vesta_admin::account::{Config, HostPolicy, LOGO_BYTES_MAX, Logo};
+use vesta_modules::xep0313_archive::RetractedMessages;
 
 use super::Roles;
 use crate::config::{ConfigError, Settings, load};
@@ -59,10 +60,11 @@ pub(super) fn url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
 pub(super) fn host_policy(settings: &Settings, roles: Roles, domain: &str) -> Option<HostPolicy> {
     let host = settings.hosts.iter().find(|host| host.domain == domain)?;
     let modules = load::host_modules_config(&settings.modules, host).ok()?;
+    let keeps_all_messages = modules.archive.retracted_messages == RetractedMessages::Keep;
     Some(HostPolicy {
         url: url(settings, roles, domain),
         allows_password_change: modules.registration.password_change,
-        allows_removal: modules.registration.account_deletion,
+        allows_removal: modules.registration.account_deletion && !keeps_all_messages,
         retracted_messages: modules.archive.retracted_messages,
         has_profiles: modules.vcard.enabled,
     })

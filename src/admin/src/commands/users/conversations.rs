@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::message_store::{StoredQuery, View};
 use vesta_management::command::BackEndScope;
-use vesta_modules::xep0313_archive::RetractedMessages;
+use vesta_modules::destruction::{Act, Guard};
 use vesta_modules::xep0430_inbox::forget_conversation;
 use vesta_xmpp::{Envelope, Jid};
 
@@ -92,13 +92,7 @@ fn occupants_in(stanza: &[u8], room: &Jid) -> Vec<Jid> {
 async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -> Result<Saved<Deleted>> {
     let modules = call.to_module_call();
     modules.require_account(&account).await?;
-    if call.configuration.account_policy(account.domain()).retracted_messages == RetractedMessages::Keep {
-        return Err(failure!(
-            Conflict,
-            "messages-kept",
-            "this domain keeps all messages, because modules.archive.retracted_messages is \"keep\""
-        ));
-    }
+    let permit = Guard::for_caller(&modules, &account).may_destroy(Act::Delete)?;
     // The inbox has an entry for each occupant of a room, so the messages are read to find these occupants.
     let is_room = !call.router.engine().routes().is_host(jid.domain());
     let peer = if is_room { jid.0.clone() } else { Jid::from(jid.to_bare()) };
@@ -131,7 +125,7 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
                 }
             }
             let ids = Vec::from_iter(batch.iter().map(|it| it.id));
-            deleted += call.store.delete_messages(&account, &ids).await?;
+            deleted += permit.delete_messages(modules.database(), &account, &ids).await?;
             query.before = Some(oldest.id);
         }
     }

@@ -9,6 +9,7 @@ audited-archive-remove-message = { $actor } hat eine Nachricht aus dem Archiv vo
 
 ## Notices
 
+account-messages-kept = Diese Domain bewahrt alle Nachrichten auf. Ein Konto mit Nachrichten kann nur gesperrt oder von einem Administrator samt allen Daten gelöscht werden.
 chat-message-removed = Die Nachricht wurde entfernt.
 chat-message-removed-here = Die Nachricht wurde nur aus diesem Archiv entfernt.
 message-not-found = Die Nachricht existiert nicht mehr.

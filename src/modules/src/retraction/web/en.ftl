@@ -9,6 +9,7 @@ audited-archive-remove-message = { $actor } removed a message from the archive o
 
 ## Notices
 
+account-messages-kept = This domain keeps all messages. An account that has any can only be locked, or erased by an administrator.
 chat-message-removed = Removed the message.
 chat-message-removed-here = Removed the message from this archive only.
 message-not-found = The message no longer exists.

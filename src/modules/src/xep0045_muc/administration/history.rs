@@ -12,6 +12,7 @@ use vesta_management::{CommandContext, Declarations};
 
 use super::senders::{Sender, Senders};
 use super::{OneRoom, send_to_room};
+use crate::destruction::{Act, Guard, Permit};
 use crate::retraction::{message_removed, no_message};
 use crate::xep0045_muc::kept_archives::kept_archives_of;
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
@@ -71,10 +72,14 @@ async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessag
     for archive in kept_archives_of(call.database(), &room).await? {
         // Only an archived message has a numeric id. Any other id names a message in the room's memory.
         let Ok(number) = id.trim().parse() else { break };
-        let deleted_count = call.database().delete_messages(&archive, &[StoredId(number)]).await?;
-        if deleted_count > 0 {
-            return Ok(message_removed().into());
+        let ids = [StoredId(number)];
+        let query = StoredQuery { ids: Some(ids.to_vec()), ..ARCHIVE_QUERY };
+        if call.database().log_page(&archive, &query).await?.is_empty() {
+            continue;
         }
+        let permit = Guard::for_caller(&call, &room).may_destroy(Act::Delete)?;
+        permit.delete_messages(call.database(), &archive, &ids).await?;
+        return Ok(message_removed().into());
     }
     let request = RemoveMessage { id: id.trim().into(), reason };
     none_if_not_found(send_to_room(&call, &room, request).await)?.ok_or_else(no_message)?;
@@ -82,11 +87,12 @@ async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessag
 }
 
 async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> {
+    let permit = Guard::for_caller(&call, &room).may_destroy(Act::Delete)?;
     let kept = kept_archives_of(call.database(), &room).await?;
     for archive in &kept {
         call.request(archive, RemoveArchive {}).await?;
     }
-    let outcome = clear_room(&call, &room).await;
+    let outcome = clear_room(&call, &room, &permit).await;
     // A destroyed room may have left kept archives, so a missing room is an error only if there were none.
     let room_exists = none_if_not_found(outcome)?.is_some();
     if !room_exists && kept.is_empty() {
@@ -96,7 +102,7 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
 }
 
 /// Deletes a room's archive and its join history. Messages that are archived during the deletion stay.
-async fn clear_room(call: &CommandContext, room: &vesta_xmpp::BareJid) -> Result<()> {
+async fn clear_room(call: &CommandContext, room: &vesta_xmpp::BareJid, permit: &Permit) -> Result<()> {
     let last_page = call.database().log_page(room, &StoredQuery { backwards: true, ..ARCHIVE_QUERY }).await?;
     let newest = last_page.first().map_or(0, |message| message.id.0);
     send_to_room(call, room, ClearHistory { newest }).await?;
@@ -106,7 +112,7 @@ async fn clear_room(call: &CommandContext, room: &vesta_xmpp::BareJid) -> Result
         let ids = Vec::from_iter(page.iter().map(|message| message.id).filter(|id| id.0 <= newest));
         let Some(last) = ids.last() else { break };
         query.after = Some(*last);
-        call.database().delete_messages(room, &ids).await?;
+        permit.delete_messages(call.database(), room, &ids).await?;
     }
     // The room may have reloaded its history from the archive in the meantime.
     send_to_room(call, room, ClearHistory { newest }).await

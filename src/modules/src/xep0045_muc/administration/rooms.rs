@@ -12,10 +12,11 @@ use vesta_xmpp::payload::muc::owner::Destroy;
 use vesta_xmpp::{Jid, ns};
 
 use super::super::defaults::upgrade_pending;
-use super::super::room::config::SUBSCRIPTION_FIELD;
+use super::super::room::config::{SUBSCRIPTION_FIELD, shortens_retention};
 use super::super::room::{OWNERS_FIELD, RoomConfig};
 use super::configuration::{Configuration, Preset};
 use super::{OneRoom, send_to_room};
+use crate::destruction::{Act, Guard, has_archived_messages};
 use crate::forms::{self, Setting};
 use crate::xep0045_muc::requests::{Close, Configure, GetConfiguration, GetSubject, SetSubject};
 
@@ -34,7 +35,7 @@ pub(super) fn declare(it: &mut Declarations) {
     let text = "Subject. Shows the room's current subject.";
     it.define("room.subject", "GET /rooms/{room}/subject", Viewer, text, get_subject);
     it.define("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject).allow_back_end();
-    let text = "Destroy room. Its archive is deleted too.";
+    let text = "Destroy room. Its archive is deleted too, unless the domain keeps all messages.";
     it.define("room.close", "DELETE /rooms/{room}", Operator, text, destroy_room).allow_back_end();
 }
 
@@ -43,12 +44,26 @@ pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Re
     form.ok_or_else(|| not_found!("room-configuration-not-found", "there is no configuration of {room}", room))
 }
 
-/// Sends `form` to the room. Fails if the form has a field that rooms do not offer.
-async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
+/// Builds the request that submits `form` to the room. Fails if the form has a field that rooms do not offer, or a
+/// shorter retention that the caller may not set.
+async fn configuration_request(call: &CommandContext, room: &Room, form: Form) -> Result<Configure> {
     let affiliation_fields = ["muc#roomconfig_roomadmins", OWNERS_FIELD].map(|name| Field::new(name, [""; 0]));
     let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
     forms::check_names(&form, &offered, FIELD_PREFIX)?;
-    send_to_room(call, room, Configure { form }).await
+    if let Some(new_days) = Configuration::read(&form).retention_days {
+        let current = none_if_not_found(read_configuration(call, room).await)?;
+        let old_days = current.and_then(|it| Configuration::read(&it).retention_days).unwrap_or(0);
+        if shortens_retention(old_days, new_days) {
+            let has_messages = has_archived_messages(call.database(), room).await?;
+            Guard::for_caller(call, room).may_destroy(Act::ShortenRetention { has_messages })?;
+        }
+    }
+    Ok(Configure { form })
+}
+
+async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
+    let request = configuration_request(call, room, form).await?;
+    send_to_room(call, room, request).await
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -278,10 +293,11 @@ async fn update(
     // Validate the form before writing the subject, so that a refused request changes nothing.
     let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
     checked.map_err(|error| ErrorKind::Invalid.because(error.into_notice()))?;
+    let request = configuration_request(&call, &room, form).await?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         send_to_room(&call, &room, SetSubject { text: subject }).await?;
     }
-    submit_configuration(&call, &room, form).await?;
+    send_to_room(&call, &room, request).await?;
     let details = none_if_not_found(get(call, OneRoom { room: room.clone() }).await)?;
     let saved = notice!("room-saved", "Saved {room}.", room);
     if details.is_none() {

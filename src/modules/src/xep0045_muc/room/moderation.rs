@@ -19,6 +19,7 @@ use super::authors::Mark;
 use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
 use super::{Room, is_archived};
+use crate::destruction::Permit;
 use crate::retraction::{Corrections, Tombstone, first_version};
 
 /// The namespace of XEP-0425 version 0.2.
@@ -230,13 +231,13 @@ impl Retraction {
     }
 
     /// Builds the tombstone of a message (XEP-0424 §5, XEP-0425 §4).
-    pub(crate) fn tombstone(&self, keeps_original: bool, now: Timestamp) -> Tombstone {
+    pub(crate) fn tombstone(&self, permit: Option<Permit>, now: Timestamp) -> Tombstone {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
         let legacy_form =
             self.legacy_moderated_element(Element::new(LEGACY_NAMESPACE, "retracted").with("stamp", stamp));
-        Tombstone { notices: [retracted].into_iter().chain(legacy_form).collect(), keeps_original }
+        Tombstone { notices: [retracted].into_iter().chain(legacy_form).collect(), permit }
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.

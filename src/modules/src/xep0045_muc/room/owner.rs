@@ -13,10 +13,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
 use super::broadcast::PresenceUpdate;
-use super::config::{RoomConfig, SUBSCRIPTION_FIELD};
+use super::config::{RoomConfig, SUBSCRIPTION_FIELD, shortens_retention};
 use super::privileges::initial_role;
 use super::subscriber_list::Audience;
 use super::{Effects, Room};
+use crate::destruction::{Act, Guard};
 use crate::refusal::Refusal;
 use crate::xep0045_muc::subscription::Node;
 
@@ -61,8 +62,8 @@ impl Room {
     ///
     /// # Errors
     /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither
-    /// submitted nor cancelled.
-    pub(crate) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, Refusal> {
+    /// submitted nor cancelled; `not-allowed` if `guard` refuses a shorter retention.
+    pub(crate) fn configure(&mut self, requester: &Jid, form: &Form, guard: Guard) -> Result<Effects, Refusal> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),
             FormKind::Cancel => return Ok(Effects::default()),
@@ -70,6 +71,9 @@ impl Room {
             FormKind::Form | FormKind::Result => return Err(Condition::BadRequest.into()),
         }
         let mut config = self.config.with_form(form)?;
+        if shortens_retention(self.config.retention_days, config.retention_days) {
+            guard.may_destroy(Act::ShortenRetention { has_messages: !self.is_locked })?;
+        }
         // While the service has subscriptions disabled, the form cannot change the room's option for them.
         if !self.subscribers.settings.enabled {
             config.allows_subscription = self.config.allows_subscription;

@@ -22,6 +22,7 @@ use vesta_xmpp::{Envelope, StanzaError, StanzaType, ns};
 
 use super::inbox;
 use super::module::MucService;
+use crate::destruction::{Act, Guard};
 use crate::xep0045_muc::messages::ARCHIVE_QUERY;
 use crate::xep0045_muc::mucsub::{self, delivery, ended};
 use crate::xep0045_muc::room::{AcceptedMessage, Effects, Retraction, Room};
@@ -54,7 +55,7 @@ pub(super) async fn broadcast_message(
         {
             retraction.since = created_at;
         }
-        Box::pin(retract(context, &mut room, &retraction, service.keeps_retracted)).await?;
+        Box::pin(retract(context, &mut room, &retraction)).await?;
     }
     let is_still_leader = commit_and_send(service, context, stanza, effects).await?;
     if !is_still_leader {
@@ -107,7 +108,6 @@ pub(super) async fn retract(
     context: &Context<'_>,
     room: &mut Room,
     retraction: &Retraction,
-    keeps_original: bool,
 ) -> Result<bool, StanzaError> {
     let mut stored = None;
     if let Some(id) = retraction.archive_id(room) {
@@ -118,7 +118,8 @@ pub(super) async fn retract(
     let Some(original) = retraction.original(stored.as_ref()) else { return Ok(false) };
     let tombstones = match &stored {
         Some(stored) => {
-            retraction.tombstone(keeps_original, context.now()).store(context, stored, ARCHIVE_QUERY).await?
+            let permit = Guard::for_user(context).may_destroy(Act::Retract).ok();
+            retraction.tombstone(permit, context.now()).store(context, stored, ARCHIVE_QUERY).await?
         }
         None => Vec::new(),
     };
@@ -198,17 +199,21 @@ pub(super) async fn apply_effects(
             return Ok(());
         }
     }
-    // If an administrator closes a room, its archive is always deleted. If the room's owner does, the settings decide.
-    let is_from_service = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain());
-    let is_closed_by_administrator =
-        is_from_service && request.payload.as_ref().is_some_and(|it| it.is(ns::MUC_OWNER, "query"));
-    let archive = if is_closed_by_administrator { TemporaryRooms::Delete } else { service.temporary_rooms };
     if destroys_room {
+        // The setting for temporary rooms does not apply to a room that an administrator closes.
+        let archive = if is_closing_command(request, &room) { TemporaryRooms::Delete } else { service.temporary_rooms };
         Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max, archive)).await?
     } else {
         cache_room(context, room)
     }
     Ok(())
+}
+
+/// Whether a command destroys the room explicitly. One that only makes an empty room temporary does not.
+fn is_closing_command(request: &Envelope, room: &Room) -> bool {
+    let is_from_service = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain());
+    let payload = request.payload_element().ok().flatten();
+    is_from_service && payload.is_some_and(|it| it.child(ns::MUC_OWNER, "destroy").is_some())
 }
 
 /// Caches the room. A room with subscribers can be in use without any occupant, so such a room is cached with its

@@ -121,8 +121,6 @@ pub struct MucService {
     pub(super) archive_queries: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     pub(super) retention_days: u32,
-    /// Whether the archive keeps the original of a retracted message.
-    pub(super) keeps_retracted: bool,
     pub(super) temporary_rooms: xep0313_archive::TemporaryRooms,
     /// `None` if the host uses no shared block list.
     pub(crate) block_lists: Option<Arc<crate::block_lists::BlockLists>>,
@@ -143,7 +141,6 @@ impl MucService {
             administrators,
             archive_queries,
             retention_days: archive.retention_days,
-            keeps_retracted: archive.retracted_messages == crate::retraction::RetractedMessages::Keep,
             temporary_rooms: archive.temporary_rooms,
             block_lists: None,
             groups: Arc::default(),

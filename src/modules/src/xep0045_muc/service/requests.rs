@@ -19,6 +19,7 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 use super::effects::retract;
 use super::module::MucService;
 use super::{discovery, inbox, relay};
+use crate::destruction::Guard;
 use crate::xep0045_muc::mucsub;
 use crate::xep0045_muc::mucsub::consent;
 use crate::xep0045_muc::requests::{History, Invite, RealAddresses, RoomRequest, Subject, invites_new_members};
@@ -77,7 +78,7 @@ impl MucService {
                 // The tombstone names the moderator. The mark is written first, so that an erasure of the moderator's
                 // account always finds this room.
                 context.write(Vec::from_iter(room.moderation_mark(from))).await?;
-                done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
+                done(moderate(context, room, &retraction, stanza).await?)
             }
             (ns::MUC_ADMIN, GET) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
@@ -117,7 +118,7 @@ impl MucService {
             }
             RoomRequest::RemoveMessage { id, reason } => {
                 let retraction = room.removal(&id, reason.as_deref(), context.stanza_key());
-                (moderate(context, room, &retraction, stanza, self.keeps_retracted).await?, None)
+                (moderate(context, room, &retraction, stanza).await?, None)
             }
             RoomRequest::Invite { users, reason, with_password } => {
                 let (effects, banned) = room.invite_for_service(Invite { users, reason, with_password });
@@ -180,7 +181,8 @@ fn handle_owner_request(
             Ok((Effects::default(), Some(form.to_element())))
         }
         (owner::Query::Configure(Some(form)), SET) => {
-            let effects = room.configure(from, &form).map_err(|it| it.explain(context))?;
+            let guard = Guard::for_requester(context, from);
+            let effects = room.configure(from, &form, guard).map_err(|it| it.explain(context))?;
             Ok((effects, None))
         }
         (owner::Query::Destroy(destroy), SET) => Ok((room.destroy(&destroy), None)),
@@ -225,9 +227,8 @@ async fn moderate(
     room: &mut Room,
     retraction: &Retraction,
     stanza: &Arc<Envelope>,
-    keeps_original: bool,
 ) -> Result<Effects, StanzaError> {
-    let was_retracted = retract(context, room, retraction, keeps_original).await?;
+    let was_retracted = retract(context, room, retraction).await?;
     if !was_retracted {
         return Err(Condition::ItemNotFound.into());
     }

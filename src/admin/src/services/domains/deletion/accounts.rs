@@ -1,18 +1,21 @@
 //! Removes the users of a host that is being deleted. Each removal is an ordinary one, so contacts, rooms and webhooks
 //! learn of it.
 
+use std::sync::Arc;
+
 use futures_util::future::try_join_all;
 use vesta_engine::Store;
-use vesta_wire::administration::AccountAction;
+use vesta_modules::destruction::Act;
 use vesta_xmpp::payload::roster::{Item, Subscription};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::BATCH_SIZE;
+use crate::command_registry::{Call, Caller};
 use crate::error::{Result, none_if_not_found};
 use crate::state::Admin;
 
 /// Removes the next accounts. Returns whether there were any.
-pub(super) async fn remove_batch(admin: &Admin, host: &str) -> Result<bool> {
+pub(super) async fn remove_batch(admin: &Arc<Admin>, host: &str) -> Result<bool> {
     let mut records = admin.store.accounts(host, None, BATCH_SIZE).await?;
     // The host's own record is removed like a service's entity.
     records.retain(|record| record.account.local().is_some());
@@ -20,7 +23,7 @@ pub(super) async fn remove_batch(admin: &Admin, host: &str) -> Result<bool> {
     Ok(!records.is_empty())
 }
 
-async fn remove(admin: &Admin, account: &BareJid) -> Result<()> {
+async fn remove(admin: &Arc<Admin>, account: &BareJid) -> Result<()> {
     // The rosters come first, because a later run would not find the removed account again.
     for (owner, contact) in admin.store.roster_entries_for(account).await? {
         let (Ok(owner), Ok(contact)) = (BareJid::parse(&owner), Jid::parse(&contact)) else { continue };
@@ -30,7 +33,8 @@ async fn remove(admin: &Admin, account: &BareJid) -> Result<()> {
             none_if_not_found(admin.set_roster_item(&owner, item).await)?;
         }
     }
-    none_if_not_found(admin.run_account_action(account, AccountAction::Remove).await)?;
+    let call = Call { admin: admin.clone(), caller: Caller::unrestricted("the server", "server") };
+    none_if_not_found(call.remove_account_as(account, Act::Erase).await)?;
     Ok(())
 }
 

@@ -32,6 +32,11 @@ static FIELDS: LazyLock<Vec<FormField>> = LazyLock::new(|| {
     fields
 });
 
+/// Whether messages expire earlier after this change of a room's `retention_days`, in which 0 sets no limit.
+pub(crate) fn shortens_retention(old_days: u32, new_days: u32) -> bool {
+    new_days > 0 && (old_days == 0 || new_days < old_days)
+}
+
 impl RoomConfig {
     /// The configuration as a data form: of type `form` for an owner to fill in, or of type `submit` for storage.
     pub(crate) fn to_form(&self, kind: FormKind) -> Form {
