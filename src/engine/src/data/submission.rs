@@ -22,6 +22,10 @@ pub const NAMESPACE: &str = "urn:vesta:submission";
 /// The start of a submitted message's id.
 pub const ID_PREFIX: &str = "api-";
 
+/// An optional attribute of a [`Step::request`]: the id with which the message is delivered. The message's own id then
+/// only serves deduplication. A router before protocol version 11 ignores the attribute.
+pub const DELIVERED_ID_ATTRIBUTE: &str = "delivered-id";
+
 /// Whether a command has submitted the message. The id's prefix alone could be forged, so the sender must also be a
 /// local bare JID, from which neither a client nor another server can send.
 pub fn is_submitted(routes: &RouteTable, message: &Envelope) -> bool {

@@ -97,10 +97,10 @@ impl Service for Broadcast {
 }
 
 impl Broadcast {
-    /// Broadcasts a message that has a body, and answers presence requests and IQs. Ignores all other stanzas.
+    /// Broadcasts a message or its retraction, and answers presence requests and IQs. Ignores all other stanzas.
     async fn handle(&self, context: &mut Context<'_>, sender: BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
         match stanza.kind {
-            StanzaType::Message(kind) if kind != MessageType::Error && stanza.flags.has(Flags::BODY) => {
+            StanzaType::Message(kind) if kind != MessageType::Error && is_for_members(stanza) => {
                 let authorized = self.authorize(context, &sender).await;
                 if authorized.is_err() {
                     context.count_event("broadcast", "refused", 1);
@@ -167,6 +167,11 @@ impl Broadcast {
         }
         Ok(false)
     }
+}
+
+/// Whether a message has a body or retracts an earlier one. Chat states and receipts are not worth a broadcast.
+fn is_for_members(message: &Envelope) -> bool {
+    message.flags.has(Flags::BODY) || vesta_engine::retraction::parse(message).is_some()
 }
 
 /// Sends presence from the addressed broadcast address.

@@ -162,7 +162,7 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::Administer { command: AdminCommand::Ask { payload, .. }, reply }
             if let Some(step) = Step::parse(&payload) =>
         {
-            if let Some(routed) = submissions::start_step(leader, account, step, reply).await {
+            if let Some(routed) = submissions::start_step(leader, account, step, &payload, reply).await {
                 process_inbound(leader, account, routed).await;
             }
         }

@@ -11,8 +11,8 @@ use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::submission::{self, Step};
 use vesta_wire::forward::IngressId;
 use vesta_wire::peers::peer_ingress_id;
-use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::digest128;
+use vesta_xmpp::{Element, Envelope};
 
 use super::frames::with_dedup_key;
 use super::{ShardLeader, ShardPorts};
@@ -29,10 +29,14 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(40);
 pub(super) async fn start_step(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
-    (step, message): (Step, Envelope),
+    (step, mut message): (Step, Envelope),
+    request: &Element,
     reply: AdminReply,
 ) -> Option<RoutedStanza> {
     let ingress = ingress_id_of(&message);
+    if let Some(id) = request.attribute(submission::DELIVERED_ID_ATTRIBUTE) {
+        message.id = Some(id.into());
+    }
     let stanza = with_dedup_key(&leader.router, Arc::new(message), ingress);
     let (done, completion) = oneshot::channel();
     let slot = Arc::new(BounceSlot::new(stanza.clone()));
