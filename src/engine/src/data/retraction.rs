@@ -41,7 +41,44 @@ pub fn is_tombstone(stanza: &[u8]) -> bool {
         return false;
     }
     let Ok(message) = Element::parse(stanza) else { return false };
-    message.child(ns::RETRACTION, "retracted").is_some() && message.child(ns::CLIENT, "body").is_none()
+    is_parsed_tombstone(&message)
+}
+
+/// Like [`is_tombstone`], for a parsed stanza. A sender can add `<retracted/>` to any message, so a message with
+/// content is no tombstone.
+pub fn is_parsed_tombstone(message: &Element) -> bool {
+    message.child(ns::RETRACTION, "retracted").is_some() && !has_content(message)
+}
+
+/// Whether a namespace belongs to retraction (XEP-0424) or moderation (XEP-0425), in any version.
+pub fn is_retraction_namespace(namespace: &str) -> bool {
+    namespace.starts_with("urn:xmpp:message-retract:") || namespace.starts_with("urn:xmpp:message-moderate:")
+}
+
+/// Whether a message has anything that a client may show, such as a body, a file or an app's data. Elements that only
+/// identify a message or refer to another one do not count.
+pub fn has_content(message: &Element) -> bool {
+    const METADATA_NAMESPACES: [&str; 11] = [
+        FASTENING_NAMESPACE,
+        "urn:xmpp:fallback:0",
+        ns::CHAT_STATES,
+        ns::CORRECTION,
+        ns::DELAY,
+        ns::HINTS,
+        ns::MARKERS,
+        ns::MUC_USER,
+        ns::OCCUPANT_ID,
+        ns::RECEIPTS,
+        ns::STANZA_ID,
+    ];
+    let is_metadata = |child: &Element| {
+        let namespace = child.namespace();
+        METADATA_NAMESPACES.contains(&namespace)
+            || is_retraction_namespace(namespace)
+            || namespace.starts_with("urn:vesta:")
+            || child.is(ns::CLIENT, "thread")
+    };
+    !message.children().all(is_metadata)
 }
 
 /// The ids that the sender gave a message: its `id` attribute and its origin id.

@@ -1,11 +1,15 @@
 //! Builds the stanza for a request, and checks it as a connection manager checks a client's.
 
 use serde_json::Value;
-use vesta_engine::{Engine, submission};
+use vesta_engine::retraction::{FASTENING_NAMESPACE, is_retraction_namespace};
+use vesta_engine::submission;
+use vesta_management::CommandContext;
 use vesta_management::coded::Result;
 use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::scan::{Item, Limits, Scanner};
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaType, ns};
+
+use crate::destruction::{Act, Denial, Guard};
 
 const STREAM_HEADER: &str = "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
@@ -42,8 +46,11 @@ impl Draft {
     }
 
     /// Validates the draft, and builds its stanza with this id.
-    pub(super) fn to_message(&self, id: &str, engine: &Engine) -> Result<Envelope> {
+    pub(super) fn to_message(&self, id: &str, call: &CommandContext) -> Result<Envelope> {
         let payload = parse_payload(&self.payload).map_err(|error| error.at("payload"))?;
+        if payload.children().any(removes_message) {
+            self.check_may_retract(call).map_err(|error| error.at("payload"))?;
+        }
         // A `<replace/>` element only refers to the corrected message, so it is not content.
         let has_content = !self.body.is_empty()
             || payload.children().next().is_some()
@@ -69,9 +76,17 @@ impl Draft {
         }
         message.append(&OriginId { id: id.into() }.to_element());
         message.content = [&message.content[..], trimmed(&self.payload).as_bytes()].concat().into();
-        let mut scanned = scan(&submission::to_text(&message), engine.limits().client_stanza_bytes_max)?;
+        let mut scanned = scan(&submission::to_text(&message), call.engine().limits().client_stanza_bytes_max)?;
         add_store_hint_if_needed(&mut scanned);
         Ok(scanned)
+    }
+
+    fn check_may_retract(&self, call: &CommandContext) -> Result<()> {
+        match Guard::for_caller(call, &self.from).may_destroy(Act::Retract) {
+            // Each archive decides for itself whether its tombstone keeps the content.
+            Ok(_) | Err(Denial::MessagesKept) => Ok(()),
+            Err(denial) => Err(denial.into()),
+        }
     }
 
     /// The element that tells the room the sender's nickname. A nickname must be valid as the resource of a JID.
@@ -80,6 +95,13 @@ impl Draft {
         let occupant = occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
         Ok(Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()))
     }
+}
+
+/// Whether an element of a payload makes archives or clients remove a message. The older forms of retraction and
+/// moderation are inside an `<apply-to/>`.
+fn removes_message(element: &Element) -> bool {
+    let is_retraction = |it: &Element| is_retraction_namespace(it.namespace());
+    is_retraction(element) || (element.namespace() == FASTENING_NAMESPACE && element.children().any(is_retraction))
 }
 
 /// No archive would keep a message with only an unknown payload, so such a message gets the hint `<store/>`.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use vesta_engine::extension::{file_url_of, payload_of};
 use vesta_engine::message_store::{StoredId, StoredQuery};
-use vesta_engine::retraction::sender_assigned_ids;
+use vesta_engine::retraction::{is_parsed_tombstone, is_retraction_namespace, sender_assigned_ids};
 use vesta_management::Role::Administrator;
 use vesta_management::coded::Result;
 use vesta_management::command::{BackEndScope, Effect};
@@ -101,10 +101,8 @@ impl Content {
         if file_url.is_some() {
             message.take_child(ns::OUT_OF_BAND, "x");
         }
-        let is_metadata = |namespace: &str| {
-            [ns::CORRECTION, ns::RETRACTION, ns::MUC_USER].contains(&namespace)
-                || namespace.starts_with("urn:xmpp:message-moderate:")
-        };
+        let is_metadata =
+            |namespace: &str| [ns::CORRECTION, ns::MUC_USER].contains(&namespace) || is_retraction_namespace(namespace);
         message.retain_children(|it| !is_metadata(it.namespace()));
         Self {
             body: message.child(ns::CLIENT, "body").map(Element::text),
@@ -163,7 +161,7 @@ async fn describe_message(
     let sender = archive.sender(first).await?;
     let nick = archive.nick(first).map(str::to_owned);
     let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
-    let deleted = first.child(ns::RETRACTION, "retracted").is_some() && first.child(ns::CLIENT, "body").is_none();
+    let deleted = is_parsed_tombstone(first);
     let sent_at = vesta_engine::audit::arrival_time(first_id, first);
     let mut edits = Vec::new();
     for (stored_id, version) in versions {

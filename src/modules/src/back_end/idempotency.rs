@@ -28,7 +28,7 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
     let now = call.now();
     // The id holds the time in 12 hexadecimal digits, which `time_of` reads, and then 20 random ones.
     let id = format!("{}{:012x}{:.20}", submission::ID_PREFIX, now.0, call.random_id()?);
-    let mut message = draft.to_message(&id, &call.engine())?;
+    let mut message = draft.to_message(&id, call)?;
     let mut attempt = Attempt { message_id: id, first_started_at: now, is_repeat: false, may_have_delivered: false };
     let Some(key) = key else {
         attempt.run(call, message).await?;
@@ -44,7 +44,7 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
         if holder.is_complete {
             return Ok(attempt);
         }
-        message = draft.to_message(&attempt.message_id, &call.engine())?;
+        message = draft.to_message(&attempt.message_id, call)?;
     }
     let outcome = attempt.run(call, message).await;
     // An attempt that may have delivered the message is never ended. The key then stays taken, so that a repeat uses

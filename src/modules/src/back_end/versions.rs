@@ -2,6 +2,9 @@
 //!
 //! Pages run backwards, so a correction is read before its original. The cursor carries the corrections whose originals
 //! are on later pages. A correction without an original is a message of its own, as clients show it.
+//!
+//! A retraction may have a text for clients that cannot apply it. That text is left out only if a tombstone shows that
+//! the retraction has removed a message. Otherwise the recipient may have seen it as an ordinary message.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -28,15 +31,25 @@ pub(super) struct PageBuilder {
     by_first_id: BTreeMap<StoredId, Versions>,
     /// The corrections that lack their original, by the author's address, its occupant id, and the corrected id.
     unmatched: HashMap<[String; 3], Vec<StoredId>>,
+    /// The retractions with content that lack their tombstone, by the author's address, its occupant id, and their own
+    /// id. Of several with one id, only the oldest can have removed a message.
+    unconfirmed: HashMap<[String; 3], StoredId>,
 }
 
-/// Whether an entry appears in the list. Retractions, read markers, receipts and errors do not.
+/// Whether an entry may appear in the list. Errors do not, and neither do retractions, read markers and receipts
+/// without content.
 fn is_listed(message: &Element) -> bool {
-    let is_signal = message
+    let is_acknowledgement = message
         .children()
         .any(|it| it.is(ns::RECEIPTS, "received") || (it.namespace() == ns::MARKERS && it.name() != "markable"));
-    let is_empty = message.child(ns::CLIENT, "body").is_none() && (is_signal || is_retracted_correction(message));
-    !is_empty && retraction::target(message).is_none() && message.attribute("type") != Some("error")
+    let is_signal = is_acknowledgement || is_retracted_correction(message) || retraction::target(message).is_some();
+    let is_only_signal = is_signal && !retraction::has_content(message);
+    !is_only_signal && message.attribute("type") != Some("error")
+}
+
+/// Whether an older entry can change how a message is listed: a correction's original, or a retraction's tombstone.
+fn depends_on_older_entry(message: &Element) -> bool {
+    corrected_id(message).is_some() || retraction::target(message).is_some()
 }
 
 impl PageBuilder {
@@ -52,7 +65,13 @@ impl PageBuilder {
             None => StoredId(u64::MAX),
         };
         let carried = parts.take(CARRIED_MAX).map(parse_id).collect::<Option<Vec<_>>>()?;
-        let builder = Self { before, limit, by_first_id: BTreeMap::new(), unmatched: HashMap::new() };
+        let builder = Self {
+            before,
+            limit,
+            by_first_id: BTreeMap::new(),
+            unmatched: HashMap::new(),
+            unconfirmed: HashMap::new(),
+        };
         Some((builder, carried))
     }
 
@@ -66,12 +85,19 @@ impl PageBuilder {
             }
             let (from, occupant_id) = author(&message);
             let key = |id: &str| [from, occupant_id, id].map(str::to_owned);
+            let is_tombstone = retraction::is_parsed_tombstone(&message);
+            if is_tombstone
+                && let Some(retraction_id) =
+                    message.child(ns::RETRACTION, "retracted").and_then(|it| it.attribute("id"))
+            {
+                self.hide_retraction(&key(retraction_id));
+            }
+            if let Some(target) = retraction::target(&message) {
+                // A tombstone names a retraction without an id by its target.
+                self.unconfirmed.insert(key(message.attribute("id").unwrap_or(target)), entry.id);
+            }
             // Clients show a correction that follows a retraction as a new message. So no correction joins a tombstone.
-            let ids = if retraction::is_tombstone(&entry.stanza) {
-                Vec::new()
-            } else {
-                sender_assigned_ids(&message).collect()
-            };
+            let ids = if is_tombstone { Vec::new() } else { sender_assigned_ids(&message).collect() };
             // The corrections of this message were entries of their own so far. They now become its versions.
             let mut versions = Versions::new();
             for id in ids {
@@ -87,13 +113,21 @@ impl PageBuilder {
         }
     }
 
+    /// Takes the retraction that a tombstone names out of the list, unless corrections have given it further content.
+    fn hide_retraction(&mut self, key: &[String; 3]) {
+        let Some(id) = self.unconfirmed.remove(key) else { return };
+        if self.by_first_id.get(&id).is_some_and(|versions| versions.len() == 1) {
+            self.by_first_id.remove(&id);
+        }
+    }
+
     /// Whether older entries cannot change the page.
     pub(super) fn is_complete(&self) -> bool {
         let mut newest_first = self.by_first_id.range(..self.before).rev();
-        let has_all_originals =
-            newest_first.by_ref().take(self.limit).all(|(id, versions)| corrected_id(&versions[id]).is_none());
+        let is_settled =
+            newest_first.by_ref().take(self.limit).all(|(id, versions)| !depends_on_older_entry(&versions[id]));
         // One message beyond the page must be known too, because it determines where the next page starts.
-        has_all_originals && newest_first.next().is_some()
+        is_settled && newest_first.next().is_some()
     }
 
     /// The page, newest first, and the next cursor. `unread_before` is the oldest id that was read, if the archive may

@@ -233,7 +233,10 @@ async fn room_applies_its_rules_and_reaches_subscribers() {
 #[tokio::test]
 async fn absent_sender_and_the_room_itself_retract_their_messages() {
     let server = SingleServer::start_with(&options("modules.inbox.enabled = true")).await;
-    let api = BackEnd::new(&server.process, &server.endpoints).await;
+    let issued =
+        ctl_json(&server.endpoints, &format!("token create app back-end --domain {DOMAIN} --scopes delete")).await;
+    let token = issued["token"].as_str().unwrap().into();
+    let api = BackEnd { token, ..BackEnd::new(&server.process, &server.endpoints).await };
     let room = room();
     let [_romeo, mut juliet] = online_users(&server.endpoints, ["romeo", "juliet"]).await;
     api.create_room(&[]).await;
