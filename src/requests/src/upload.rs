@@ -22,7 +22,7 @@ crate::shard_requests! {
     set Purge = "purge" { account: Option<BareJid> = "account" } -> ();
     /// Asks an account's entity for a slot. Only a command sends this and [`Delete`].
     set Grant = "grant" { account: BareJid = "account", name: String = "name", size: u64 = "size", media_type: Option<String> = "type" } -> Slot;
-    /// Deletes a file's record. The next sweep deletes its bytes.
+    /// Ends a file. The next sweep deletes its bytes and its record.
     set Delete = "delete" { id: String = "id" } -> ();
 }
 

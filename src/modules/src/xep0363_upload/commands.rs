@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::rename::Rename;
-use vesta_engine::shard_request::upload::{Delete, Grant, Swept};
+use vesta_engine::shard_request::upload::{Grant, Swept};
 use vesta_management::coded::{Result, no_account};
 use vesta_management::command::BackEndScope;
 use vesta_management::command::Effect;
@@ -17,8 +17,9 @@ use vesta_management::types::{Account, Done, Time};
 use vesta_management::{CommandContext, Database, Declarations, Role};
 use vesta_xmpp::BareJid;
 
+use super::deletion;
 use super::owners::{former_entities, home_entity, records_by_owner};
-use super::records::{FILE_KEY_PREFIX, FileRecord};
+use super::records::{self, FileRecord};
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files)
@@ -39,7 +40,9 @@ async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<
     let mut files = Vec::new();
     for entity in former_entities(database, account).await?.into_iter().chain(home_entity(account)) {
         let (own, _) = records_by_owner(database, &entity, account).await?;
-        files.extend(own.into_iter().filter(|record| record.is_stored).map(|record| (entity.clone(), record)));
+        let stored =
+            own.into_iter().filter(|record| record.is_stored && !record.is_deleted() && !record.is_being_swept);
+        files.extend(stored.map(|record| (entity.clone(), record)));
     }
     Ok(files)
 }
@@ -126,10 +129,11 @@ async fn delete(call: CommandContext, OneFile { account, id }: OneFile) -> Resul
     call.require_account(&account).await?;
     call.service_of("upload", account.domain())?;
     for entity in home_entity(&account).into_iter().chain(former_entities(call.database(), &account).await?) {
-        if let Some(record) = call.database().data(&entity, &[FILE_KEY_PREFIX, &id].concat()).await?
-            && FileRecord::parse(&record)?.belongs_to(&account, &entity)
+        if let Some(record) = records::load_one(call.database(), &entity, &id).await?
+            && record.belongs_to(&account, &entity)
+            && !record.is_deleted()
         {
-            call.request(&entity, Delete { id }).await?;
+            deletion::delete(&call, &entity, folder(account.domain(), &entity), record).await?;
             return done!("upload-deleted", "Deleted the file.");
         }
     }

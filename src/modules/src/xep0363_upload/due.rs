@@ -1,4 +1,4 @@
-//! Schedules the *sweep*, in which connection managers delete the stored files that no longer have a record.
+//! Schedules the *sweep*, in which connection managers delete the stored files that have ended or have no record.
 //!
 //! An *entity* of the upload service holds the records of one folder, and its localpart is called the *owner*. An
 //! entity is *due* when its folder may have files to delete.
@@ -10,7 +10,7 @@
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
-use vesta_engine::shard_request::upload::DueOwners;
+use vesta_engine::shard_request::upload::{DueOwners, FileList};
 use vesta_engine::store::Change;
 
 use super::records::{self, FileRecord};
@@ -71,16 +71,39 @@ pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Resu
     Ok(DueOwners { owners, next })
 }
 
-/// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without
-/// records.
-pub(super) async fn reschedule(context: &mut Context<'_>, kept: u64) -> Result<(), StoreError> {
-    let live = records::load_unexpired(context).await?;
+/// Begins a sweep of the current entity's folder, and returns the files that must stay. The other records are marked,
+/// because a file that ends later must not lose its record when this sweep completes.
+pub(super) async fn begin_sweep(context: &Context<'_>) -> Result<FileList, StoreError> {
+    let now = records::now_seconds(context);
+    let mut ids = Vec::new();
+    let mut marks = Vec::new();
+    for record in records::load_all(context).await? {
+        if !record.has_ended(now) {
+            ids.push(record.id);
+        } else if !record.is_being_swept {
+            marks.push(FileRecord { is_being_swept: true, ..record }.to_change());
+        }
+    }
+    if !marks.is_empty() {
+        context.write(marks).await?;
+    }
+    Ok(FileList { ids })
+}
+
+/// Completes a sweep that has kept `kept` files: deletes the records of the swept files, and schedules the current
+/// entity's next sweep. An entity without records is removed.
+pub(super) async fn complete_sweep(context: &mut Context<'_>, kept: u64) -> Result<(), StoreError> {
+    let all = records::load_all(context).await?;
+    let (swept, remaining): (Vec<_>, Vec<_>) = all.into_iter().partition(|record| record.is_being_swept);
+    if !swept.is_empty() {
+        context.write(swept.iter().map(FileRecord::to_removal).collect()).await?;
+    }
     let old = markers(context).await?;
-    if live.len() as u64 != kept && !old.is_empty() {
-        // A record may have ended during the sweep, so the marker stays and the sweep is repeated.
+    if remaining.len() as u64 != kept && !old.is_empty() {
+        // A record may have been removed during the sweep, so the marker stays and the sweep is repeated.
         return Ok(());
     }
-    match live.iter().map(|record| record.expires_at).min() {
+    match remaining.iter().map(|record| record.expires_at).min() {
         None => context.remove_entity().await,
         Some(seconds) if old == [marker_key(context, seconds)] => Ok(()),
         Some(seconds) => context.write(replace_markers(context, old, seconds)).await,

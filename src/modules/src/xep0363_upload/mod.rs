@@ -6,6 +6,7 @@
 //! [`Service::call`](vesta_engine::service::Service::call).
 
 pub(crate) mod commands;
+mod deletion;
 mod due;
 mod owners;
 mod plain;
@@ -23,6 +24,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_management::request::register_json;
 
 use crate::entity::service_address;
 use crate::manifest::{Manifest, SettingsPlace};
@@ -64,7 +66,8 @@ pub struct Config {
     pub plain_url: Option<String>,
     /// Largest file.
     pub file_bytes_max: u64,
-    /// Total size of one account's files and unused slots.
+    /// Total size of one account's files and unused slots. An expired or deleted file counts until its bytes have left
+    /// the storage.
     pub account_bytes_max: u64,
     /// How long a file is kept. 0 means until its account is removed.
     pub keep_seconds: u64,
@@ -127,6 +130,7 @@ impl Module for Upload {
             let url = self.config.url.clone();
             hooks.interceptors.push(Arc::new(plain::PlainHttpSlots { service, url, plain_url }));
         }
+        register_json(hooks, Arc::new(deletion::QuotaKeeper));
         hooks.service(service.domain().to_owned(), self);
     }
 }

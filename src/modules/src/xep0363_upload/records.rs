@@ -1,15 +1,20 @@
 //! The stored record of a file or an unused slot. Times are Unix seconds.
+//!
+//! A file has *ended* when it has expired or was deleted. Its record stays, and counts towards the quota, until its
+//! bytes have left the storage.
 
-use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
-use vesta_xmpp::StanzaError;
+use vesta_engine::{Store, StoreError};
 use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, StanzaError};
 
 use crate::entity::{Flag, decode_stored};
 
 pub(crate) const FILE_KEY_PREFIX: &str = "file:";
+/// The `expires_at` of a deleted file.
+const DELETED: u64 = 0;
 
 vesta_engine::encoded! {
     pub(crate) in vesta_engine::shard_request::upload::NAMESPACE;
@@ -28,7 +33,13 @@ vesta_engine::encoded! {
         is_stored: bool = Flag("stored"),
         // The uploader's current address, if it was renamed after the upload.
         renamed_owner: Option<String> = "account",
+        // Whether a sweep has been told to delete the bytes of this ended file.
+        is_being_swept: bool = Flag("swept"),
     }
+}
+
+fn key(id: &str) -> String {
+    [FILE_KEY_PREFIX, id].concat()
 }
 
 pub(super) fn now_seconds(context: &Context<'_>) -> u64 {
@@ -41,7 +52,29 @@ impl FileRecord {
     }
 
     pub(super) fn to_change(&self) -> Change {
-        Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value: self.encode().to_bytes("") }
+        Change::DataPut { key: key(&self.id), value: self.encode().to_bytes("") }
+    }
+
+    pub(super) fn to_removal(&self) -> Change {
+        Change::DataRemove { key: key(&self.id) }
+    }
+
+    pub(super) fn has_ended(&self, now: u64) -> bool {
+        self.expires_at <= now
+    }
+
+    pub(super) fn is_deleted(&self) -> bool {
+        self.expires_at == DELETED
+    }
+
+    /// The record after the file's deletion, which no longer has the file's name and type.
+    pub(super) fn into_deleted(self) -> Self {
+        Self { name: String::new(), media_type: None, expires_at: DELETED, ..self }
+    }
+
+    /// Whether the record counts towards the quota: it has not ended, or the storage may still have its bytes.
+    pub(super) fn occupies_quota(&self, now: u64) -> bool {
+        !self.has_ended(now) || self.is_stored || self.attempt_id.is_some()
     }
 
     /// Checks that an upload has the file name, size and media type for which its slot was granted. This counters
@@ -65,21 +98,26 @@ impl FileRecord {
     }
 }
 
-/// Returns the records of one account's unexpired files and upload slots, and deletes the expired ones.
-pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<FileRecord>, StoreError> {
+/// One record of an entity.
+pub(super) async fn load_one(store: &dyn Store, entity: &BareJid, id: &str) -> Result<Option<FileRecord>, StoreError> {
+    store.data(entity, &key(id)).await?.map(|value| FileRecord::parse(&value)).transpose()
+}
+
+/// Returns the current entity's records that count towards a quota, and deletes the others.
+pub(super) async fn load_all(context: &Context<'_>) -> Result<Vec<FileRecord>, StoreError> {
     context.wait_for_fence().await?;
-    let mut live = Vec::new();
-    let mut expired = Vec::new();
-    for (key, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
+    let mut counted = Vec::new();
+    let mut removals = Vec::new();
+    for (_, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
         let record = FileRecord::parse(&value)?;
-        if record.expires_at > now_seconds(context) {
-            live.push(record);
+        if record.occupies_quota(now_seconds(context)) {
+            counted.push(record);
         } else {
-            expired.push(Change::DataRemove { key });
+            removals.push(record.to_removal());
         }
     }
-    if !expired.is_empty() {
-        context.write(expired).await?;
+    if !removals.is_empty() {
+        context.write(removals).await?;
     }
-    Ok(live)
+    Ok(counted)
 }

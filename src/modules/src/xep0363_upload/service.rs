@@ -11,17 +11,16 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
-use vesta_engine::shard_request::upload::{FileList, FileRequest, Purge, Request, Resolved, Slot};
-use vesta_engine::store::Change;
+use vesta_engine::shard_request::upload::{FileRequest, Purge, Request, Resolved, Slot};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::records::{self, FILE_KEY_PREFIX, FileRecord};
+use super::records::{self, FileRecord};
 use super::token::{self, FileId, Signer};
-use super::{Upload, due, owners};
+use super::{Upload, deletion, due, owners};
 use crate::entity::{hash_name, payload_of};
 use crate::refusal::{Refusal, respond};
 
@@ -40,12 +39,12 @@ fn counted_bytes(record: &FileRecord) -> u64 {
 
 /// The records that count towards an account's quota. The context is the account's entity.
 async fn counted_records(context: &Context<'_>, account: &BareJid) -> Result<Vec<FileRecord>, StoreError> {
-    let mut counted = records::load_unexpired(context).await?;
+    let mut counted = records::load_all(context).await?;
     // Records that name another owner belong to a renamed account that had this name earlier.
     counted.retain(|record| record.renamed_owner.as_ref().is_none_or(|owner| owner == account.as_str()));
     for entity in owners::former_entities(context.store(), account).await? {
         let (own, _) = owners::records_by_owner(context.store(), &entity, account).await?;
-        counted.extend(own.into_iter().filter(|record| record.expires_at > records::now_seconds(context)));
+        counted.extend(own.into_iter().filter(|record| record.occupies_quota(records::now_seconds(context))));
     }
     Ok(counted)
 }
@@ -66,15 +65,6 @@ fn administrator_error(refusal: Refusal) -> StanzaError {
         }
         error => error,
     }
-}
-
-/// Deletes a file's record from the current entity, and makes its folder due for the sweep that deletes the content.
-async fn delete_record(context: &Context<'_>, id: &str) -> Result<(), StoreError> {
-    context.wait_for_fence().await?;
-    let due_at_once = 0;
-    let mut changes = due::no_later_than(context, due_at_once).await?;
-    changes.push(Change::DataRemove { key: [FILE_KEY_PREFIX, id].concat() });
-    context.write(changes).await
 }
 
 #[async_trait]
@@ -115,7 +105,7 @@ impl Service for Upload {
             Some(Request::Purge { account: Some(account) }) => owners::purge(context, &account).await?,
             // Routers before protocol version 7 name no account. No account is renamed while they run.
             Some(Request::Purge { account: None }) => context.remove_entity().await?,
-            Some(Request::Swept { kept }) => due::reschedule(context, kept).await?,
+            Some(Request::Swept { kept }) => due::complete_sweep(context, kept).await?,
             Some(Request::Grant { account, name, size, media_type }) => {
                 let request = Element::new(ns::HTTP_UPLOAD, "request")
                     .with("filename", name)
@@ -124,7 +114,7 @@ impl Service for Upload {
                 let slot = self.grant_slot(context, &account, &request).await.map_err(administrator_error)?;
                 return Ok(Some(slot.encode()));
             }
-            Some(Request::Delete { id }) => delete_record(context, &id).await?,
+            Some(Request::Delete { id }) => deletion::end_file(context, &id).await?,
             _ => return Err(Condition::BadRequest.into()),
         }
         Ok(None)
@@ -145,13 +135,10 @@ impl Service for Upload {
             }
             Some(Request::Due { after }) if is_at_service => Ok(Some(due::owners(context, after).await?.encode())),
             Some(Request::Swept { kept }) if !is_at_service => {
-                due::reschedule(context, kept).await?;
+                due::complete_sweep(context, kept).await?;
                 Ok(None)
             }
-            Some(Request::List {}) if !is_at_service => {
-                let ids = Vec::from_iter(records::load_unexpired(context).await?.into_iter().map(|record| record.id));
-                Ok(Some(FileList { ids }.encode()))
-            }
+            Some(Request::List {}) if !is_at_service => Ok(Some(due::begin_sweep(context).await?.encode())),
             _ => self.use_file(context, FileRequest::decode(is_set, request).ok_or(Condition::BadRequest)?).await,
         }
     }
@@ -176,12 +163,12 @@ impl Upload {
         use FileRequest::{Claim, Get, Release, Stored};
         context.wait_for_fence().await?;
         let (Claim { id, .. } | Stored { id, .. } | Release { id, .. } | Get { id, .. }) = &request;
-        let value = context.store().data(&context.account.jid, &[FILE_KEY_PREFIX, id].concat()).await?;
-        let mut record = FileRecord::parse(&value.ok_or(Condition::ItemNotFound)?)?;
+        let record = records::load_one(context.store(), &context.account.jid, id).await?;
+        let mut record = record.ok_or(Condition::ItemNotFound)?;
         let now = records::now_seconds(context);
         let keep_seconds = self.config.keep_seconds;
         let is_claimant = |attempt| record.attempt_id.as_ref() == Some(attempt);
-        if record.expires_at <= now {
+        if record.has_ended(now) {
             return Err(Condition::ItemNotFound.into());
         }
         match &request {
@@ -234,7 +221,8 @@ impl Upload {
         self.check_uploader(context, from)?;
         let id = hash_name(&context.random_id());
         let record = self.read_request(request, id, records::now_seconds(context))?;
-        self.check_quota(&counted_records(context, &from.to_bare()).await?, counted_bytes(&record))?;
+        let counted = counted_records(context, &from.to_bare()).await?;
+        self.check_quota(&counted, counted_bytes(&record), records::now_seconds(context))?;
         let owner_id = context.account.jid.local().and_then(token::parse_token_part);
         let file = FileId {
             owner_id: owner_id.ok_or(Condition::InternalServerError)?,
@@ -300,17 +288,21 @@ impl Upload {
             attempt_id: None,
             is_stored: false,
             renamed_owner: None,
+            is_being_swept: false,
         })
     }
 
     /// Refuses a file of this size if it exceeds the account's quota. If possible, the error says when to retry.
-    fn check_quota(&self, records: &[FileRecord], size: u64) -> Result<(), Refusal> {
+    fn check_quota(&self, records: &[FileRecord], size: u64, now: u64) -> Result<(), Refusal> {
         let quota = self.config.account_bytes_max;
         let mut total = records.iter().fold(size, |total, record| total.saturating_add(counted_bytes(record)));
         if total <= quota && records.len() < FILES_PER_ACCOUNT_MAX {
             return Ok(());
         }
-        let text = format!("Your quota of {quota} bytes or {FILES_PER_ACCOUNT_MAX} files is used up.");
+        let mut text = format!("Your quota of {quota} bytes or {FILES_PER_ACCOUNT_MAX} files is used up.");
+        if records.iter().any(|record| record.has_ended(now)) {
+            text.push_str(" Expired and deleted files count until the server's next clean-up.");
+        }
         let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
         let mut by_expiry: Vec<_> = records.iter().map(|record| (record.expires_at, counted_bytes(record))).collect();
         by_expiry.sort_unstable();
@@ -323,7 +315,9 @@ impl Upload {
                 break;
             }
         }
-        Err(match fits_at.and_then(|seconds| seconds.checked_mul(1000)) {
+        // If enough files have ended already, the quota waits for a sweep, whose time only the managers know.
+        let retry_at = fits_at.filter(|seconds| *seconds > now);
+        Err(match retry_at.and_then(|seconds| seconds.checked_mul(1000)) {
             Some(at) => {
                 let stamp = DateTime::from_unix_ms(at).to_string();
                 Refusal::new(error, Element::new(ns::HTTP_UPLOAD, "retry").with("stamp", stamp))

@@ -54,6 +54,14 @@ impl<'w> Slot<'w> {
         assert_eq!([self.claim("1"), self.send_file_request("stored", "attempt='1'")], ["ok", "ok"]);
     }
 
+    /// Plays a connection manager's sweep of the slot's folder. `during` runs between its two requests.
+    fn sweep(&self, during: impl FnOnce()) {
+        let list = call_service(self.world, &format!("{}@{SERVICE}", self.owner), "<list xmlns='urn:vesta:upload'/>");
+        during();
+        let kept = list.matches("<file ").count();
+        assert_eq!(self.send_file_request("swept", &format!("kept='{kept}'")), "ok");
+    }
+
     fn get_file(&self) -> String {
         self.send_file_request("get", "name='a b.png'")
     }
@@ -129,7 +137,7 @@ fn invalid_requests_are_refused() {
 }
 
 #[test]
-fn slots_and_files_expire_and_free_the_quota() {
+fn slots_and_files_expire_and_an_unused_slot_frees_the_quota() {
     let world = world_with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
@@ -142,6 +150,25 @@ fn slots_and_files_expire_and_free_the_quota() {
     request_slot(&romeo, "filename='a' size='100'", "<slot");
     world.advance(700_000);
     assert_eq!(file.get_file(), "item-not-found");
+}
+
+#[test]
+fn expired_file_counts_until_a_sweep_has_deleted_it() {
+    let world = world_with_uploads("account_bytes_max = 250\nkeep_seconds = 1000");
+    let [romeo] = online_users(&world, ["romeo"]);
+    world.forget_received();
+    let first = Slot::new(&world, &romeo);
+    first.upload();
+    world.advance(500_000);
+    Slot::new(&world, &romeo).upload();
+    world.advance(501_000);
+    let refusal = request_slot(&romeo, "filename='a' size='100'", "resource-constraint clean-up");
+    assert!(!refusal.contains("<retry"), "{refusal}");
+    // The second file expires during the sweep, which therefore has not deleted it.
+    first.sweep(|| world.advance(500_000));
+    request_slot(&romeo, "filename='a' size='200'", "resource-constraint");
+    first.sweep(|| ());
+    request_slot(&romeo, "filename='a' size='200'", "<slot");
 }
 
 #[test]
@@ -176,7 +203,9 @@ fn folder_is_due_from_an_expiry_or_removal_until_it_is_swept() {
     assert_eq!([is_due(), is_due_after_sweep(2), is_due_after_sweep(1)], [true, true, false]);
     world.advance(700_000);
     Slot::new(&world, &romeo).upload();
-    assert_eq!([is_due(), is_due_after_sweep(1)], [true, false]);
+    assert!(is_due());
+    file.sweep(|| ());
+    assert!(!is_due());
     world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
     assert_eq!([is_due(), is_due_after_sweep(1), is_due_after_sweep(0)], [true, true, false]);
 }

@@ -13,7 +13,7 @@ use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
 use super::{PUBLIC_URL, http_client, listener_address, server_options};
-use crate::fixtures::{new_user, run_ctl, start_program, wait_until};
+use crate::fixtures::{ctl_json, new_user, run_ctl, start_program, wait_until};
 
 /// The PUT and GET paths of an upload slot.
 pub(super) struct Slot {
@@ -116,6 +116,21 @@ async fn files_follow_renames_and_keep_their_urls() {
     for (line, expected) in [("user erase romeo@", [200, 404]), ("user remove roman@", [404, 404])] {
         ctl(line).await;
         assert_eq!([get_file(web, &own, None).await.status(), get_file(web, &heirs, None).await.status()], expected);
+    }
+}
+
+#[tokio::test]
+async fn deleted_file_leaves_the_disk_before_it_frees_the_quota() {
+    let mut server = SingleServer::start_with(&server_options("modules.upload.account_bytes_max = 250")).await;
+    let web = listener_address(&mut server.process, "http").await;
+    let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
+    for _ in 0..3 {
+        let slot = request_slot(&mut romeo, "a", 200, "a/b").await;
+        assert_eq!(put_file(web, &slot.put_path, &[0; 200]).await, 201);
+        let files = ctl_json(&server.endpoints, &format!("user files romeo@{DOMAIN}")).await;
+        let id = files["items"][0]["id"].as_str().unwrap();
+        run_ctl(&server.endpoints, &format!("user delete-file romeo@{DOMAIN} {id}")).await;
+        assert_eq!(count_files(&server.endpoints.admin_data_directory.join("files")), 0);
     }
 }
 

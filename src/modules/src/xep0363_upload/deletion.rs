@@ -1,0 +1,69 @@
+//! Deletes one file. Its link ends at once, and its share of the quota once its bytes have left the storage.
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_engine::shard_request::upload::Delete;
+use vesta_management::CommandContext;
+use vesta_management::coded::{Error, Result};
+use vesta_management::request::{Request, Respond};
+use vesta_xmpp::BareJid;
+
+use super::due;
+use super::records::{self, FileRecord};
+
+/// Ends a file of `entity`, and deletes its bytes from `folder` if this router can. Otherwise the next sweep does.
+pub(super) async fn delete(
+    call: &CommandContext,
+    entity: &BareJid,
+    folder: Vec<String>,
+    record: FileRecord,
+) -> Result<()> {
+    let FileRecord { id, is_stored, .. } = record;
+    call.request(entity, Delete { id: id.clone() }).await?;
+    // An upload in progress can still add bytes, so only a sweep ends its record.
+    if !is_stored {
+        return Ok(());
+    }
+    let path = [folder, vec![id.clone()]].concat();
+    let are_bytes_deleted = call.delete_file(&path).await;
+    if are_bytes_deleted && let Err(error) = call.send_json(entity, FreeQuota { id }).await {
+        tracing::debug!(%error, "cannot free a deleted file's quota; the next sweep does");
+    }
+    Ok(())
+}
+
+/// Answers `Delete`: ends a file of the current entity, which makes its folder due for a sweep.
+pub(super) async fn end_file(context: &Context<'_>, id: &str) -> std::result::Result<(), StoreError> {
+    context.wait_for_fence().await?;
+    match records::load_one(context.store(), &context.account.jid, id).await? {
+        Some(record) => due::save(context, &record.into_deleted()).await,
+        None => Ok(()),
+    }
+}
+
+/// Removes the record of a deleted file whose bytes have left the storage.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FreeQuota {
+    id: String,
+}
+
+impl Request for FreeQuota {
+    const NAME: &'static str = "urn:vesta:any-owner:free-upload-quota";
+    type Response = ();
+}
+
+pub(super) struct QuotaKeeper;
+
+#[async_trait]
+impl Respond<FreeQuota, Error> for QuotaKeeper {
+    async fn respond(&self, context: &mut Context<'_>, FreeQuota { id }: FreeQuota) -> Result<()> {
+        context.wait_for_fence().await?;
+        let record = records::load_one(context.store(), &context.account.jid, &id).await?;
+        if let Some(record) = record.filter(FileRecord::is_deleted) {
+            context.write(vec![record.to_removal()]).await?;
+        }
+        Ok(())
+    }
+}
