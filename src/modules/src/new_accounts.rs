@@ -17,7 +17,7 @@ use vesta_engine::hooks::{Contact, Context, Flow, Hook, Hooks, Order};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, StanzaError};
+use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
 use self::addressed::addressed_people;
 use crate::entity::hash_name;
@@ -101,8 +101,8 @@ fn parse_contact(line: &str) -> Option<(String, u64)> {
 /// When an account was created. `None` if it has a role.
 async fn created_at(context: &Context<'_>, account: &BareJid) -> Result<Option<u64>, StoreError> {
     let has_role = context.store().access(account).await?.is_some_and(|it| it.has_role);
-    let owner = context.store().name_owner(account).await?;
-    Ok(if has_role { None } else { owner.map(|it| it.since.0) })
+    let created_at = context.store().creation_time(account).await?;
+    Ok(if has_role { None } else { created_at.map(|time| time.0) })
 }
 
 impl NewAccounts {
@@ -127,12 +127,19 @@ impl NewAccounts {
         Ok(Usage { created_at, contacted })
     }
 
-    /// Whether a stanza is within the limit. If so, its strangers are counted, unless it only says that the user types.
-    async fn admit(&self, context: &mut Context<'_>, usage: &mut Usage, stanza: &Envelope) -> Result<bool, StoreError> {
+    /// Whether a stanza to these people is within the limit. If so, the strangers among them are counted, unless the
+    /// stanza only says that the user types.
+    async fn admit(
+        &self,
+        context: &mut Context<'_>,
+        usage: &mut Usage,
+        stanza: &Envelope,
+        people: Vec<Jid>,
+    ) -> Result<bool, StoreError> {
         let now = context.now().0;
         let mut strangers = BTreeMap::new();
         let used = usage.strangers_in_last_day(now);
-        for peer in addressed_people(context, stanza) {
+        for peer in people {
             let hash = hash_name(peer.as_str());
             if usage.contacted.contains_key(&hash) || context.contacts().await?.has_consented(&peer) {
                 continue;
@@ -162,12 +169,16 @@ impl NewAccounts {
         if context.session.is_none() || context.store().is_away() {
             return Ok(Flow::Continue);
         }
+        let people = addressed_people(context, stanza);
+        if people.is_empty() {
+            return Ok(Flow::Continue);
+        }
         let mut usage = match context.account.take_cached() {
             Some(usage) => usage,
             None => self.load(context).await?,
         };
         let is_limited = self.is_new(context, usage.created_at);
-        let is_admitted = if is_limited { self.admit(context, &mut usage, stanza).await? } else { true };
+        let is_admitted = if is_limited { self.admit(context, &mut usage, stanza, people).await? } else { true };
         context.account.cache(usage);
         if is_admitted {
             return Ok(Flow::Continue);

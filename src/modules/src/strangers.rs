@@ -107,12 +107,13 @@ pub(crate) async fn has_conversation(
         backwards: true,
     };
     let messages = context.store().log_page(&context.account.jid, &query).await?;
-    let newest = messages.iter().rfind(|stored| counts_as_conversation(stored, author));
-    let Some(newest) = newest else { return Ok(false) };
+    let exchanged = Vec::from_iter(messages.iter().filter(|stored| counts_as_conversation(stored, author)));
+    if exchanged.is_empty() {
+        return Ok(false);
+    }
     // The conversation may have been with an earlier owner of the name.
-    let is_local = context.routes.is_host(peer.domain());
-    let owner = if is_local { context.store().name_owner(&peer.to_bare()).await? } else { None };
-    Ok(owner.is_none_or(|it| it.since <= newest.id.arrival_time()))
+    let tenure = context.tenure_of(&peer.to_bare()).await?;
+    Ok(exchanged.iter().any(|stored| tenure.covers_message(stored.id, &stored.stanza)))
 }
 
 /// Whether a stored message is neither a room's invitation nor a decline, and is from `author` if one is given.
