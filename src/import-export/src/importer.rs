@@ -192,13 +192,13 @@ impl Importer {
         let mut ids = HashMap::new();
         let mut inherited_names = InheritedNames::default();
         if let Some(store) = &store {
-            inherited_names = runtime.block_on(InheritedNames::load(store, options.now))?;
             ids = runtime.block_on(load_ids(store))?;
             accounts = runtime.block_on(load_account_states(store, &options.source_id))?;
         }
         if let Some(store) = store.as_ref()
             && !options.dry_run
         {
+            inherited_names = runtime.block_on(InheritedNames::load(store, options.now))?;
             room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let is_resumed = accounts.values().any(|state| matches!(state, AccountState::Unfinished(_)));
             writer_thread = Some(start_writer(&runtime, store, &options, &report, is_resumed)?);

@@ -17,12 +17,13 @@ use vesta_xmpp::BareJid;
 pub(crate) struct InheritedNames(HashMap<BareJid, Tenure>);
 
 impl InheritedNames {
-    /// Reads the names for an import that starts at `now`.
+    /// Reads the names for an import that starts at `now`. This writes to the database, so a dry run must not call it.
     pub(crate) async fn load(store: &SqlStore, now: Timestamp) -> Result<Self, StoreError> {
+        store.start_successions(now).await?;
         let mut tenures = HashMap::new();
         let mut after = String::new();
         loop {
-            let page = store.inherited_names_after(&after, Tenure(now)).await?;
+            let page = store.inherited_names_after(&after).await?;
             let Some((last, _)) = page.last() else { return Ok(Self(tenures)) };
             after = last.to_string();
             tenures.extend(page);

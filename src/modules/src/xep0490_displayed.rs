@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order, OutboundMessage};
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::rename::Rename;
 use vesta_xmpp::Flags;
 
 use crate::entity::take_child;
@@ -72,7 +73,16 @@ impl Module for DisplayedSync {
         if self.config.announce_server_assist {
             hooks.account.feature("urn:xmpp:mds:server-assist:0");
         }
+        hooks.account_renamed(Order::Changes, self.clone());
         hooks.outbound_message(Order::Changes, self);
+    }
+}
+
+/// Moves the read marker for a renamed contact, so that the conversation stays read under its new address.
+#[async_trait]
+impl Hook<Rename> for DisplayedSync {
+    async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        self.pep.follow_rename(context, NODE, rename).await
     }
 }
 

@@ -28,6 +28,14 @@ pub(crate) struct PubsubPersonalData {
     pub(crate) is_setting_for: fn(&str, &str, &BareJid) -> bool,
 }
 
+impl PubsubPersonalData {
+    /// Whether the item with this node and id is a read marker or a notification setting for the account.
+    fn is_about(&self, node: &str, id: &str, account: &BareJid) -> bool {
+        let is_read_marker = node == self.markers_node && id == account.as_str();
+        is_read_marker || (self.is_setting_for)(node, id, account)
+    }
+}
+
 #[async_trait]
 impl AccountData for PubsubPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
@@ -37,7 +45,7 @@ impl AccountData for PubsubPersonalData {
         Ok(export.add_memberships(database, "pubsub", &key, details_key).await?)
     }
 
-    /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
+    /// Makes the new address the publisher of the account's items, and updates others' items about it.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let tenures = call.database().tenure_change(rename).await?;
         let old = Publisher::new(&rename.old, tenures.old);
@@ -64,8 +72,9 @@ impl AccountData for PubsubPersonalData {
                     call.database().rewrite_item_prefix(rename, &replaced, new_prefix).await?;
                     owners.insert(owner);
                 }
-                let is_notification_setting = (self.is_setting_for)(node, &item.key, &rename.old);
-                if is_notification_setting && let Ok(owner) = BareJid::parse(&item.owner) {
+                if self.is_about(node, &item.key, &rename.old)
+                    && let Ok(owner) = BareJid::parse(&item.owner)
+                {
                     call.update_renamed_address(&owner, rename).await?;
                 }
             }
@@ -96,9 +105,7 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
                 continue;
             };
             let is_published_by_account = times.is_published_by(call, &publisher, &owner, item).await?;
-            let is_read_marker = node == data.markers_node && item.key.as_str() == erasure.account.as_str();
-            let concerns_account =
-                is_published_by_account || is_read_marker || (data.is_setting_for)(node, &item.key, &erasure.account);
+            let concerns_account = is_published_by_account || data.is_about(node, &item.key, &erasure.account);
             if !concerns_account {
                 continue;
             }

@@ -11,9 +11,10 @@
 //! Contacts on other servers are the exception: the publisher caches their capabilities, and notifies them itself.
 //!
 //! `conversion` lets other modules import older data and mirror one node in another. `overlay` lets them add items that
-//! are not stored.
+//! are not stored. `contact_items` moves the items about a renamed contact.
 
 pub(crate) mod commands;
+mod contact_items;
 mod conversion;
 pub(crate) mod group_members;
 mod interests;

@@ -101,14 +101,20 @@ impl SqlStore {
         Ok(Tenure(Timestamp(since)))
     }
 
-    /// The next page of the names that have a removed owner, each with its current owner's tenure. A name without a
-    /// current owner has `next`.
-    pub async fn inherited_names_after(&self, after: &str, next: Tenure) -> Result<Vec<(BareJid, Tenure)>, StoreError> {
-        let sql = "SELECT o.name AS account, COALESCE(c.named_at, c.since, $2) AS since \
+    /// Fixes the start of the tenure of each removed account's imported next owner, unless an earlier import has. One
+    /// import may bring that owner's messages, and a later one its account.
+    pub async fn start_successions(&self, now: Timestamp) -> Result<(), StoreError> {
+        let sql = "UPDATE account_ids SET succeeded_at = $1 WHERE account IS NULL AND succeeded_at IS NULL";
+        self.reader.fetch_rows(sql, &[Value::from_u64(now.0)]).await.map(drop)
+    }
+
+    /// The next page of the names that have a removed owner, each with the tenure of its current owner, or else of an
+    /// imported next one.
+    pub async fn inherited_names_after(&self, after: &str) -> Result<Vec<(BareJid, Tenure)>, StoreError> {
+        let sql = "SELECT o.name AS account, COALESCE(MAX(c.named_at), MAX(c.since), MAX(o.succeeded_at), 0) AS since \
                    FROM account_ids o LEFT JOIN account_ids c ON c.account = o.name \
-                   WHERE o.name > $1 AND o.account IS NULL ORDER BY o.name LIMIT 1000";
-        let Tenure(Timestamp(next_start)) = next;
-        let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::from_u64(next_start)]).await?;
+                   WHERE o.name > $1 AND o.account IS NULL GROUP BY o.name ORDER BY o.name LIMIT 1000";
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(after)]).await?;
         rows.iter().map(|row| Ok((read_account_jid(row)?, Tenure(Timestamp(row.get_u64("since")?))))).collect()
     }
 
