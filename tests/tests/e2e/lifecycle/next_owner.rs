@@ -1,0 +1,213 @@
+//! The table's columns for a name's next owner, who is new, renamed or imported. The search cannot tell two owners
+//! apart, so these tests use what a removal has left, and check that it stays the earlier owner's.
+
+use vesta_tests::deployment::{DOMAIN, Options, PASSWORD};
+use vesta_tests::process::run_vesta;
+
+use super::scene::publish;
+use crate::fixtures::{account_jid, wait_until, write_file};
+use crate::identity::site::{ROOM, Site, UNARCHIVED_ROOM, User, assert_shows};
+
+const ANN: &str = "ann@vesta.example";
+/// The heir's own correspondent.
+const EVE: &str = "eve@vesta.example";
+const PUBSUB: &str = "pubsub.vesta.example";
+
+/// How the heir gets the name.
+#[derive(Clone, Copy, PartialEq)]
+enum Origin {
+    New,
+    /// The heir's account is older than the removed one.
+    Renamed,
+    Imported,
+}
+
+/// The site after the removal of the first Ann, and the arrival of her heir.
+struct Succession {
+    site: Site,
+    heir: User,
+    /// The first Ann's correspondent.
+    ben: User,
+    eve: User,
+}
+
+async fn can_publish(user: &mut User, id: &str) -> bool {
+    user.request("set", PUBSUB, &publish("news", id, "<note xmlns='urn:example'/>")).await.contains("type='result'")
+}
+
+/// The heir's own data, which a rename or an import brings along.
+async fn write_own_data(heir: &mut User) {
+    heir.write(EVE, "own-1").await;
+    heir.write(EVE, "own-2").await;
+    assert!(can_publish(heir, "own").await);
+}
+
+async fn import_heir(site: &Site) {
+    let messages = ["own-1", "own-2"].map(|text| {
+        format!(
+            "<result xmlns='urn:xmpp:mam:2' id='{text}'><forwarded xmlns='urn:xmpp:forward:0'>\
+             <delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/>\
+             <message xmlns='jabber:client' type='chat' from='{ANN}/pc' to='{EVE}' id='{text}'><body>{text}</body></message>\
+             </forwarded></result>"
+        )
+    });
+    let archive = format!("<archive xmlns='urn:xmpp:pie:0#mam'>{}</archive>", messages.concat());
+    let users =
+        format!("<user name='eve' password='{PASSWORD}'>{archive}</user><user name='ann' password='{PASSWORD}'/>");
+    let xml = format!("<server-data xmlns='urn:xmpp:pie:0'><host jid='{DOMAIN}'>{users}</host></server-data>");
+    let file = write_file(site.server.directory(), "heir.xml", &xml);
+    let data = site.server.endpoints.admin_data_directory.to_str().expect("a plain path");
+    // An import skips a name until its removal is complete.
+    wait_until("the import", async || {
+        run_vesta(&["import", "xep0227", &file, "--data", data], "").await;
+        site.server.endpoints.run_ctl(&["user", "show", ANN], "").await.code == Some(0)
+    })
+    .await;
+}
+
+impl Succession {
+    async fn start(origin: Origin) -> Self {
+        let site = Site::start_with(Options::with_overrides("modules.strangers.allowed_domains = []")).await;
+        site.ctl("setting set modules.strangers.enabled false").await;
+        site.ctl(&format!("pubsub create {PUBSUB} news --publish-model open")).await;
+        let mut olga = site.register("olga").await;
+        if origin != Origin::Imported {
+            site.register("eve").await;
+        }
+        let [mut ann, mut ben] = site.occupants(ROOM, ["ann", "ben"]).await;
+        if origin == Origin::Renamed {
+            write_own_data(&mut olga).await;
+        }
+        ann.write(&ben.jid, "inherited").await;
+        ann.write(ROOM, "posted").await;
+        ann.invite(ROOM, &account_jid("olga"), "invited").await;
+        assert!(can_publish(&mut ann, "inherited").await);
+        site.ctl(&format!("room affiliation {UNARCHIVED_ROOM} {ANN} outcast")).await;
+        site.remove(&ann).await;
+        let mut heir = match origin {
+            Origin::New => site.register("ann").await,
+            Origin::Renamed => {
+                site.rename(&mut olga, "ann").await;
+                olga
+            }
+            Origin::Imported => {
+                import_heir(&site).await;
+                site.log_in(ANN).await
+            }
+        };
+        match origin {
+            Origin::New => write_own_data(&mut heir).await,
+            Origin::Renamed => {}
+            Origin::Imported => assert!(can_publish(&mut heir, "own").await),
+        }
+        let mut eve = site.log_in(EVE).await;
+        eve.news().await;
+        ben.news().await;
+        Self { site, heir, ben, eve }
+    }
+
+    /// The heir is a stranger to the first Ann's correspondent, but not to its own.
+    async fn check_strangers(&mut self) {
+        let Self { site, heir, ben, eve } = self;
+        site.ctl("setting set modules.strangers.enabled true").await;
+        heir.write(&ben.jid, "unknown").await;
+        heir.write(EVE, "known").await;
+        assert_shows(&(ben.news().await + &eve.news().await), &["known"], &["unknown"]);
+        site.ctl("setting set modules.strangers.enabled false").await;
+    }
+
+    async fn check_retractions(&mut self) {
+        let Self { heir, ben, eve, .. } = self;
+        heir.retract(&ben.jid, "inherited").await;
+        // A retraction also replaces the first version of a corrected message.
+        heir.correct(&ben.jid, "inherited", "correction").await;
+        heir.retract(&ben.jid, "correction").await;
+        heir.retract(EVE, "own-1").await;
+        ben.news().await;
+        eve.news().await;
+        assert_shows(&ben.archive("").await, &["inherited"], &["correction"]);
+        assert_shows(&eve.archive("").await, &["own-2"], &["own-1"]);
+    }
+
+    async fn check_items(&mut self) {
+        assert!(!can_publish(&mut self.heir, "inherited").await);
+    }
+
+    async fn check_rooms(&mut self) {
+        let Self { site, heir, ben, .. } = self;
+        heir.join(UNARCHIVED_ROOM, "heir").await;
+        assert!(heir.news().await.contains("<forbidden"), "the ban has ended");
+        site.join(heir, ROOM, "heir").await;
+        heir.retract(ROOM, "posted").await;
+        assert_shows(&ben.archive(ROOM).await, &["posted"], &[]);
+        assert_shows(&site.export(heir).await, &[], &["posted"]);
+    }
+
+    /// A rename takes the heir's data along, and leaves the first Ann's.
+    async fn check_rename(&mut self) {
+        let Self { site, heir, ben, eve } = self;
+        site.rename(heir, "anna").await;
+        assert!(!eve.archive("").await.contains(ANN));
+        let archive = ben.archive("").await;
+        assert!(archive.contains(&format!("from='{ANN}/")), "{archive}");
+        assert!(!can_publish(heir, "inherited").await);
+        site.rename(heir, "ann").await;
+    }
+
+    async fn check_erasure(&mut self) {
+        let Self { site, heir, ben, eve } = self;
+        assert!(can_publish(heir, "own").await);
+        site.erase(heir).await;
+        assert_shows(&(ben.archive("").await + &eve.archive("").await), &["inherited"], &["own-2", "known"]);
+        let items = site.ctl(&format!("--json pubsub items {DOMAIN} news")).await;
+        assert!(items.contains("\"inherited\"") && !items.contains("\"own\""), "{items}");
+    }
+}
+
+async fn check_succession(origin: Origin) {
+    let mut succession = Box::pin(Succession::start(origin)).await;
+    succession.check_strangers().await;
+    succession.check_retractions().await;
+    succession.check_items().await;
+    succession.check_rename().await;
+    succession.check_retractions().await;
+    succession.check_rooms().await;
+    succession.check_erasure().await;
+}
+
+#[tokio::test]
+async fn new_owner_inherits_nothing() {
+    Box::pin(check_succession(Origin::New)).await;
+}
+
+#[tokio::test]
+async fn renamed_owner_inherits_nothing() {
+    Box::pin(check_succession(Origin::Renamed)).await;
+}
+
+#[tokio::test]
+async fn imported_owner_inherits_nothing() {
+    Box::pin(check_succession(Origin::Imported)).await;
+}
+
+/// Without a rename in between, the heir's data still has the marks that its arrival has written.
+#[tokio::test]
+async fn erasure_of_a_next_owner_deletes_only_its_own_data() {
+    for origin in [Origin::New, Origin::Renamed, Origin::Imported] {
+        Box::pin(Succession::start(origin)).await.check_erasure().await;
+    }
+}
+
+#[tokio::test]
+async fn rename_does_not_make_an_account_new() {
+    let site = Site::start().await;
+    import_heir(&site).await;
+    site.ctl("setting set modules.new_accounts.strangers_per_day 1").await;
+    let mut ann = site.log_in(ANN).await;
+    site.rename(&mut ann, "anna").await;
+    for name in ["ben", "cat"] {
+        let mut stranger = site.register(name).await;
+        ann.write(&stranger.jid, "hello").await;
+        assert_shows(&stranger.news().await, &["hello"], &[]);
+    }
+}
