@@ -196,8 +196,11 @@ def settings(call, n):
     call("jwt.configure", issuer=name)
     for verb in ("add", "update", "remove"):
         call(f"room.{verb}-service", name=name)
-    for verb in ("add", "get", "remove"):
+    for verb in ("add", "get", "isolate", "unisolate", "suspend", "resume", "remove"):
         call(f"domain.{verb}", name=f"{name}.{HOST}")
+    call("domain.add", name=f"{name}.{HOST}")
+    call("user.add", account=f"tenant@{name}.{HOST}", password=PASSWORD)
+    call("domain.delete", name=f"{name}.{HOST}")
     call("cluster.postpone-job", name="backfill", minutes=600)
     call("cluster.clear-cache")
 

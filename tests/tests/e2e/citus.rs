@@ -138,3 +138,11 @@ async fn rolling_upgrade_of_a_distributed_archive_loses_nothing() {
     crate::scaling::upgrade_with_rollback(&url, SETTINGS, Duration::from_millis(800)).await;
     assert_eq!(execute_sql(&url, "SELECT count(*) >= 32 FROM inbox_values").await, "t");
 }
+
+#[tokio::test]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
+async fn deleted_domain_leaves_nothing_on_the_workers() {
+    let url = create_database().await;
+    distribute(&url, &[]).await;
+    crate::tenants::deletion::assert_cluster_deletes_a_domain(url).await;
+}

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 use vesta_plugins::config::{Action, Rule};
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Jid};
 
 use super::settings::Entry;
 use crate::error::Result;
@@ -14,6 +14,8 @@ const ALLOWED_KEY: &str = "modules.access_lists.allowed";
 /// The list of blocked addresses. A rename changes the address in it. A removal leaves the address, so that the name
 /// stays blocked.
 pub(crate) const BLOCKED_KEY: &str = "modules.access_lists.blocked";
+/// The settings that trust whole domains, or nodes at their services, and never list an account.
+const TRUSTED_DOMAIN_KEYS: [&str; 2] = ["modules.strangers.allowed_domains", "modules.block_lists.sources"];
 /// Replaces the last allowed address, because an empty list allows everyone.
 const NOBODY: &str = "nobody.invalid";
 
@@ -89,14 +91,22 @@ pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Re
 /// stays as it is.
 pub(crate) fn without_domains(entry: &Entry, domains: &BTreeSet<String>) -> Result<Option<String>> {
     let is_in_domains = |item: &str| domain_of(item).is_some_and(|domain| domains.contains(domain.as_str()));
-    edit_grants(entry, |list| list.iter().filter(|item| !is_in_domains(item)).cloned().collect())
+    let edit = |list: &[String]| list.iter().filter(|item| !is_in_domains(item)).cloned().collect();
+    if TRUSTED_DOMAIN_KEYS.contains(&entry.key.as_str()) {
+        Ok(edit_list(entry, edit))
+    } else {
+        edit_grants(entry, edit)
+    }
 }
 
-/// The domain of an address, of `*.DOMAIN` or of `group:NAME@DOMAIN`.
+/// The domain of an address, of `*.DOMAIN`, of `group:NAME@DOMAIN` or of `SERVICE/NODE`.
 fn domain_of(item: &str) -> Option<BareJid> {
     let address = address_of(item);
-    let domain = address.rsplit_once('@').map_or(address, |(_, domain)| domain);
-    BareJid::parse(domain.trim_start_matches("*.")).ok()
+    let domain = match address.strip_prefix("group:") {
+        Some(group) => group.rsplit_once('@')?.1,
+        None => address.trim_start_matches("*."),
+    };
+    Some(Jid::parse(domain).ok()?.to_bare().to_domain())
 }
 
 /// Applies `edit` to each list in a settings row that grants or sends something. `None` if that changes nothing.

@@ -165,15 +165,19 @@ async fn service_domain_with_stored_data_cannot_move_to_another_host() {
     run_ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
     run_ctl(access, &format!("room close den@rooms.{eu}")).await;
 
-    // The parent domain's disabled MUC module claims the pubsub domain of the host `eu`, and would take it over once
-    // `eu` is removed.
+    // The parent domain's disabled MUC module claims the pubsub domain of the host `eu`, and gets it once `eu` is
+    // removed. The nodes are gone by then.
     run_ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
     assert_eq!(claim("pubsub.eu").await, 200);
-    assert!(refusal(format!("domain remove {eu}")).await.contains("holds data of"));
-    assert_eq!(claim("chat").await, 200);
     run_ctl(access, &format!("domain remove {eu}")).await;
-    assert_eq!(claim("pubsub.eu").await, 409);
-    assert_eq!(claim("rooms.eu").await, 200);
+    run_ctl(access, &format!("setting reset modules.muc.enabled --domain {DOMAIN}")).await;
+
+    // A service that is dropped from the list keeps its rooms, and only an administrator of all domains restores it.
+    assert_eq!(claim("pubsub.eu,rooms.eu").await, 200);
+    run_ctl(access, &format!("room create den@rooms.{eu} --owner {ANN_JID}")).await;
+    assert_eq!(claim("chat").await, 200);
+    assert_eq!(claim("rooms.eu").await, 409);
+    assert_eq!(claim("pubsub.eu").await, 200);
 }
 
 #[tokio::test]

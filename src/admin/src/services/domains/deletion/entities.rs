@@ -15,14 +15,18 @@ use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::owner::{Destroy, Query};
 
-use super::BATCH_SIZE;
+use super::{BATCH_SIZE, files};
 use crate::error::{Error, ErrorKind, Result, no_domain};
 use crate::state::Admin;
 
 /// Removes the next entities of the host's services, and the host's own record. Returns whether there were any.
 pub(super) async fn remove_batch(admin: &Arc<Admin>, host: &str, domains: &BTreeSet<String>) -> Result<bool> {
     let host = BareJid::parse(host).map_err(|_| no_domain(host))?;
-    for domain in domains.iter().filter(|domain| *domain != host.as_str()) {
+    let skipped = files::domain_left_to_managers(admin, host.as_str());
+    for domain in domains {
+        if domain == host.as_str() || Some(domain) == skipped.as_ref() {
+            continue;
+        }
         let records = admin.store.accounts(domain, None, BATCH_SIZE).await?;
         if !records.is_empty() {
             try_join_all(Vec::from_iter(records.iter().map(|record| remove(admin, &host, &record.account)))).await?;

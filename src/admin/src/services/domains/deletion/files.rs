@@ -1,5 +1,9 @@
-//! Deletes the uploaded files of a host that is being deleted. The connection managers' sweep would not, because it
-//! visits only the folders of served hosts.
+//! Deletes the uploaded files of a host that is being deleted.
+//!
+//! A router without access to the file storage leaves that to the connection managers' sweep, which deletes the files
+//! of removed accounts and then their entities. The sweep visits only served hosts, so the deletion waits for it.
+
+use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt};
@@ -11,16 +15,24 @@ use super::BATCH_SIZE;
 use crate::error::{Error, Result};
 use crate::state::Admin;
 
-/// Fails if the host has uploaded files, and this router cannot reach the file storage.
-pub(super) async fn check_access(admin: &Admin, host: &str) -> Result<()> {
+/// The domain of the host's upload service, if this router cannot reach the file storage.
+pub(super) fn domain_left_to_managers(admin: &Admin, host: &str) -> Option<String> {
+    admin.files.is_err().then(|| format!("upload.{host}"))
+}
+
+/// Fails if the host has files that neither this router nor the managers can delete, because uploads are disabled.
+pub(super) async fn check_access(admin: &Admin, host: &str, domains: &BTreeSet<String>) -> Result<()> {
     let Err(cause) = &admin.files else { return Ok(()) };
-    let has_files = !admin.store.accounts(&format!("upload.{host}"), None, 1).await?.is_empty();
-    if has_files { Err(storage_error(host, cause)) } else { Ok(()) }
+    let Some(service) = domain_left_to_managers(admin, host) else { return Ok(()) };
+    let is_unserved = domains.contains(&service) && admin.host_of(&service).is_none();
+    if is_unserved && !admin.store.accounts(&service, None, 1).await?.is_empty() {
+        return Err(storage_error(host, cause));
+    }
+    Ok(())
 }
 
 /// Deletes the next files in the host's folder. Returns whether there were any.
 pub(super) async fn delete_batch(admin: &Admin, host: &str) -> Result<bool> {
-    check_access(admin, host).await?;
     let Ok(files) = &admin.files else { return Ok(false) };
     let listing = files.list(Some(&Path::from_iter([host]))).take(BATCH_SIZE as usize);
     let batch: Vec<ObjectMeta> = listing.try_collect().await.map_err(|error| storage_error(host, error))?;

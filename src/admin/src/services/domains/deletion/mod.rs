@@ -12,7 +12,7 @@
 //! | `accounts` | the users |
 //! | `entities` | rooms, nodes, groups and all other entities of services |
 //! | `files` | the uploaded files |
-//! | `references` | the settings and rules of other scopes that grant something to the host's addresses |
+//! | `references` | what other domains, settings and rules grant to the host |
 
 mod accounts;
 mod entities;
@@ -71,7 +71,7 @@ pub(crate) async fn begin(admin: &Admin, host: &str) -> Result<()> {
     if stored_data::any_address(admin, &domains).await?.is_some() {
         admin.require_feature_level(levels::SUSPENDED_DOMAINS)?;
     }
-    files::check_access(admin, host).await?;
+    files::check_access(admin, host, &domains).await?;
     if is_marked(admin, host).await? {
         // Another router may have written the mark a moment ago.
         return Ok(admin.refresh_settings().await?);
@@ -106,7 +106,8 @@ pub(crate) async fn advance(admin: &Arc<Admin>, host: &str) -> Result<Progress> 
             }
         }
     }
-    // Work that began before the mark, such as a directory synchronization, may have created an account.
+    // The managers may still have files to delete. Work that began before the mark, such as a directory
+    // synchronization, may have created an account.
     if stored_data::any_address(admin, &domains).await?.is_some() {
         return Ok(Progress::Unfinished);
     }
@@ -139,7 +140,8 @@ async fn delete_messages(admin: &Admin, domains: &BTreeSet<String>) -> Result<bo
 
 /// Deletes what administration stores about a host without accounts, and then the host.
 async fn finish(admin: &Admin, host: &str, domains: &BTreeSet<String>) -> Result<()> {
-    references::remove(admin, domains).await?;
+    references::revoke_grants(admin, host).await?;
+    references::remove_from_settings(admin, domains).await?;
     // The routers would otherwise write their last counts after the statistics are deleted.
     admin.query_all_routers::<Value>(Request::FlushStatistics).await?;
     for domain in domains {

@@ -1,13 +1,22 @@
-//! Takes a deleted host's addresses out of the run-time settings and rules that grant or send something to them. Blocks
-//! and restricting rules keep them.
+//! Revokes what others have granted to a deleted host as a whole, and takes its addresses out of the run-time settings
+//! and rules that grant or send something to them. Bans, blocks and restricting rules stay.
 
 use std::collections::BTreeSet;
 
-use crate::error::Result;
+use vesta_xmpp::BareJid;
+
+use crate::error::{Result, no_domain, none_if_not_found};
 use crate::state::{Admin, account_lists};
 use crate::types::now;
 
-pub(super) async fn remove(admin: &Admin, domains: &BTreeSet<String>) -> Result<()> {
+/// Revokes the affiliations and subscriptions of the host's own address, as at other domains' nodes.
+pub(super) async fn revoke_grants(admin: &Admin, host: &str) -> Result<()> {
+    let host = BareJid::parse(host).map_err(|_| no_domain(host))?;
+    none_if_not_found(admin.finish_account_removal(&host).await)?;
+    Ok(())
+}
+
+pub(super) async fn remove_from_settings(admin: &Admin, domains: &BTreeSet<String>) -> Result<()> {
     for entry in admin.load_setting_entries().await? {
         if let Some(value) = account_lists::without_domains(&entry, domains)? {
             // Other routers notice a change by the row's time, so that time must rise.

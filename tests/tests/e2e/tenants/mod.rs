@@ -1,0 +1,8 @@
+//! Tests what an operator does with a whole domain: isolating, suspending and deleting it.
+
+mod console;
+mod database;
+pub mod deletion;
+mod isolation;
+mod site;
+mod suspension;
