@@ -41,7 +41,7 @@
         <xmpp:status>partial</xmpp:status>
         <xmpp:version>1.7</xmpp:version>
         <xmpp:since>0.1.3</xmpp:since>
-        <xmpp:note>deviation: an invisible session keeps the account's blocks, and can still join rooms</xmpp:note>
+        <xmpp:note>deviation: an active list keeps the account's blocks, and an invisible session can still join rooms</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>

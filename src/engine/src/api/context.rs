@@ -258,6 +258,12 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
+    /// Whether [`Context::sessions`] is complete. It is empty if a service loads the account's filters on a shard of
+    /// its own, for [`Context::may_contact`].
+    pub fn knows_sessions(&self) -> bool {
+        !self.account.is_temporary
+    }
+
     /// The account's bound sessions.
     pub fn sessions(&self) -> Sessions {
         if self.account.is_temporary { Sessions::new() } else { self.ports.sessions(&self.account.jid) }

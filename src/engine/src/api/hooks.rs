@@ -382,7 +382,7 @@ impl Hooks {
         self.filters.push(filter);
     }
 
-    /// Keeps the addresses that the policy does not admit from exchanging stanzas with the host's accounts and services.
+    /// Keeps the addresses that the policy does not admit from exchanging stanzas with the host's users and services.
     pub fn add_address_policy(&mut self, policy: Arc<dyn AddressPolicy>) {
         self.address_policies.push(policy);
     }
@@ -402,7 +402,7 @@ impl Hooks {
         self.inbound_contact.add(order, handler);
     }
 
-    /// Fires when the account addresses a stanza of any kind to somebody else, and the filters allow that.
+    /// Fires when the account sends a stanza of any kind, and the filters allow that.
     pub fn outbound_contact(&mut self, order: Order, handler: Arc<dyn Hook<Contact>>) {
         self.outbound_contact.add(order, handler);
     }

@@ -103,7 +103,8 @@ impl Scene {
         let computer = self.computer();
         take_received_xml(&computer);
         send_iq(&computer, "get", "", "<inbox xmlns='urn:xmpp:inbox:1'/>");
-        let responses = take_received_xml(&computer);
+        let mut responses = take_received_xml(&computer);
+        responses.retain(|it| it.contains("urn:xmpp:inbox:1"));
         // The stanzas have random ids, so only their content is compared.
         responses.iter().filter_map(|it| it.split_once('>')).map(|(_start_tag, content)| content).collect()
     }

@@ -22,10 +22,9 @@ pub(super) fn may_be_shown(stanza: &Envelope) -> bool {
 
 /// The other users and occupants whom a stanza addresses, or asks a service to contact.
 pub(super) fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<Jid> {
-    let Some(to) = &stanza.to else { return Vec::new() };
     let through_service = named_users(stanza).into_iter().map(|it| Jid::from(it.to_bare()));
     let mut people = Vec::from_iter(through_service.chain(declined_inviter(stanza)));
-    people.extend(counted_recipient(context, stanza, to));
+    people.extend(stanza.to.as_ref().and_then(|to| counted_recipient(context, stanza, to)));
     people.retain(|it| it.local().is_some() && it.bare_str() != context.account.jid.as_str());
     people
 }

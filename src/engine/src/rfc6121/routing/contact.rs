@@ -142,15 +142,14 @@ fn refuse_with(stanza: &Envelope, error: &StanzaError) -> FilterDecision {
 
 /// Whether the contact hooks see a stanza.
 fn is_contact(context: &Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
-    let account = &context.account.jid;
-    let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
-    let is_with_somebody_else =
-        peer.as_ref().is_some_and(|peer| peer.bare_str() != account.as_str() && peer.as_str() != account.domain());
-    if !is_with_somebody_else {
-        return false;
-    }
+    // Even a request to the user's own account can name somebody else, such as a new subscriber of a personal node.
     if direction == Direction::Outbound {
         return true;
+    }
+    let account = &context.account.jid;
+    let is_somebody_else = |from: &Jid| from.bare_str() != account.as_str() && from.as_str() != account.domain();
+    if !stanza.from.as_ref().is_some_and(is_somebody_else) {
+        return false;
     }
     match stanza.kind {
         StanzaType::Iq(IqType::Result | IqType::Error) => false,
@@ -228,7 +227,8 @@ impl Context<'_> {
 
         let message = Envelope::new(StanzaType::Message(MessageType::Chat));
         let message = Arc::new(message.with_from(actor.clone()).with_to(user.clone()));
-        if !accepts_from(&context, actor.clone(), &message) {
+        // A subscription is for all sessions, so the rules of each must allow it.
+        if !filter::all_rules_allow(context.account, &message) {
             return Ok(None);
         }
         let hook_point = &context.hooks.inbound_contact;

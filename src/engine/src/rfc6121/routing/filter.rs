@@ -43,12 +43,16 @@ pub(crate) fn cached_rules_allow(deployment: &Deployment, account: Option<&Accou
         return true;
     }
     // Without current rules in the cache, only the account's event can decide.
-    let Some(account) = account.filter(|account| account.has_current_rules(filter_count)) else { return false };
+    account.is_some_and(|account| account.has_current_rules(filter_count) && all_rules_allow(account, stanza))
+}
+
+/// Whether the account's general rules allow an inbound stanza, and so do those of each resource that has its own.
+pub(super) fn all_rules_allow(account: &Account, stanza: &Envelope) -> bool {
     let Some(rules) = &account.filter_rules else { return true };
     if rules.rules.is_empty() {
         return true;
     }
-    // The account's general rules must allow the stanza, and so must those of each resource that has its own.
+
     rules.allows(account, Direction::Inbound, stanza)
         && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza))
 }

@@ -30,7 +30,7 @@ struct IndexedList {
 }
 
 impl IndexedList {
-    fn new(rules: &[Rule]) -> Self {
+    fn new<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Self {
         let mut list = Self::default();
         for rule in rules {
             let rules = match rule.address() {
@@ -70,6 +70,13 @@ impl PrivacyRules {
         for (resource, session) in sessions {
             if let Some(list) = list_of_session(lists, &session) {
                 by_resource.insert(resource, list);
+            }
+        }
+        if !context.knows_sessions() {
+            // Any list may be active, so each stands in for a session. Only its rules for single addresses count,
+            // because a stored list that denies everybody says nothing about one sender.
+            for (name, rules) in &lists.by_name {
+                by_resource.insert(name.clone(), IndexedList::new(rules.iter().filter(|it| it.address().is_some())));
             }
         }
         Self { default: IndexedList::new(lists.default_rules()), by_resource, routes: context.routes.clone() }
