@@ -52,7 +52,7 @@ async fn fill(site: &Site) {
         format!("role grant {OUTSIDER} viewer --domain {TENANT}"),
         format!("analytics refresh {TENANT}"),
         format!("user list {TENANT} --search ann"),
-        format!("room list {TENANT} --search den"),
+        "cluster run-job muc".to_owned(),
         format!("pubsub create pubsub.{DOMAIN} partners"),
         format!("pubsub affiliation pubsub.{DOMAIN} partners {TENANT} member"),
         format!("setting set modules.strangers.allowed_domains {TENANT}"),
@@ -99,6 +99,9 @@ async fn assert_deletion_is_complete(mut site: Site, router: &Process, database:
     let old_api = ApiClient::new(router, &site.endpoints, &format!("administrator --domain {TENANT}")).await;
     let api = ApiClient::new(router, &site.endpoints, "administrator").await;
     fill(&site).await;
+    // A deletion is an administrator's erasure, so this policy does not hold it up.
+    site.ctl(&format!("setting set modules.archive.retracted_messages keep --domain {TENANT}")).await;
+    // The outsider's new role has ended its session.
     site.outsider = online(&site.endpoints, OUTSIDER).await;
     site::join(&mut site.outsider, ROOM, "cat2").await;
     let mut unfilled = &database.tables_with_column("domain").await - &database.tables_containing(TENANT).await;

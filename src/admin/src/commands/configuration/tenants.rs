@@ -7,12 +7,12 @@ use vesta_wire::levels;
 use super::domains::{OneHost, change_setting, describe_settings, find_setting, require_not_in_file};
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, Effect, Registry};
-use crate::commands::connections::sessions::count_in_cluster;
 use crate::error::{Result, no_domain};
 use crate::services::domains::deletion::{self, Progress};
 use crate::services::domains::stored_data;
 use crate::services::domains::suspension::{HostState, being_deleted};
-use crate::services::routers::session_query::Filter;
+use crate::services::routers::requests::Request;
+use crate::services::routers::session_query::{Count, Filter};
 use crate::state::settings::SUSPENDED_KEY;
 use crate::types::{Domain, Done};
 
@@ -92,7 +92,8 @@ async fn suspend(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.wait_for_other_routers().await;
     for _ in 0..SESSION_COUNTS_MAX {
         let filter = Filter { domain: Some(name.clone()), ..Filter::default() };
-        if count_in_cluster(&call, filter).await?.sessions == 0 {
+        let counts = call.query_all_routers::<Count>(Request::CountSessions(filter)).await?;
+        if counts.iter().all(|count| count.sessions == 0) {
             break;
         }
         tokio::time::sleep(SESSION_COUNT_PAUSE).await;
