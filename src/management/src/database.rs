@@ -200,7 +200,7 @@ pub trait Database: Store {
     /// Deletes messages from an archive, and returns how many there were.
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError>;
 
-    /// The tenures of an account whose rename is pending. They tell its data from that of the old name's earlier owners.
+    /// The tenures of an account whose rename is pending. They tell its data from an earlier owner's.
     async fn tenure_change(&self, _rename: &Rename) -> Result<TenureChange, StoreError> {
         Ok(TenureChange { old: Tenure::UNLIMITED, new: Tenure::UNLIMITED, has_predecessor: false })
     }

@@ -28,7 +28,7 @@ mod directory;
 mod kept_archives;
 mod messages;
 pub mod mucsub;
-pub(crate) mod removal;
+mod removal;
 pub(crate) mod requests;
 mod room;
 mod service;

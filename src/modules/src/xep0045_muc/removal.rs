@@ -6,16 +6,10 @@
 
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
-use vesta_engine::shard_request::Encoded;
-use vesta_xmpp::payload::muc::Affiliation;
-use vesta_xmpp::{BareJid, Element};
 
-use super::requests::{Forget, GroupAffiliation};
+use super::requests::Forget;
 use super::room::{affiliation_key, creator_key, is_ban};
-use super::settings::MODULE_NAME;
 use super::subscription::subscription_key;
-use crate::entity::values_by_account;
-use crate::groups::reference_key;
 
 /// The number of rooms per database query.
 const PAGE_SIZE: u32 = 256;
@@ -34,24 +28,6 @@ pub(super) async fn revoke_account_in_rooms(
     for pass in [Pass::Revoke, Pass::Verify] {
         for key in &keys {
             visit_rooms_with_key(context, domain, key, pass).await?;
-        }
-    }
-    Ok(())
-}
-
-/// Has the rooms that ban a group keep that ban for the removed account. Call it while the account is still a member.
-/// `address` is the group's, which may be at another host than the account.
-pub(crate) async fn keep_bans_of_group(
-    context: &Context<'_>,
-    address: &BareJid,
-    name: &str,
-) -> Result<(), AccountError> {
-    for service in context.module_domains_at(address.domain(), MODULE_NAME) {
-        for (room, reference) in values_by_account(context, &service, &reference_key(name)).await? {
-            let grant = Element::parse(&reference).ok().as_ref().and_then(GroupAffiliation::decode);
-            if grant.is_some_and(|it| it.affiliation == Affiliation::Outcast) {
-                context.ask_shard(&room, Forget { account: context.account.jid.clone() }).await?;
-            }
         }
     }
     Ok(())

@@ -82,8 +82,8 @@ pub(super) struct Subscription {
     pub(super) jid: Jid,
     /// Whether the subscription awaits an owner's approval.
     pub(super) is_pending: bool,
-    /// Whether the subscriber got the subscription only as an administrator of all nodes. It then gives no access of its
-    /// own, so it has no effect once the settings no longer list the subscriber.
+    /// Whether the subscriber got the subscription only as an administrator of all nodes. It then gives no access of
+    /// its own, so it has no effect once the settings no longer list the subscriber.
     pub(super) is_by_administrator: bool,
     /// The option `pubsub#deliver`.
     pub(super) delivery_enabled: bool,

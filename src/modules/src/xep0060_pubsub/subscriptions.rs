@@ -78,7 +78,7 @@ fn own_jid_in_request(request: &Request<'_>) -> Option<Jid> {
 }
 
 impl Transaction<'_> {
-    /// Whether `jid` is an administrator of all nodes whose own affiliation and subscriptions do not admit it to `node`.
+    /// Whether `jid` is an administrator of all nodes who would not be admitted to `node` otherwise.
     fn reads_only_as_administrator(&self, node: &Node, jid: &Jid, now: Timestamp) -> bool {
         if self.profile.is_pep || !self.owns_all_nodes(jid) {
             return false;

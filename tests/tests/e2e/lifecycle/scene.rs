@@ -143,11 +143,14 @@ impl Scene {
             format!("user update {ACCOUNT} --name Princess --email princess@mail.example"),
             format!("user set-properties {ACCOUNT} --properties desk=7"),
             format!("user set-properties {BEN} --properties manager={ACCOUNT}"),
-            format!("user upload {ACCOUNT} photo.png 10"),
             format!("user reset-link {ACCOUNT}"),
             format!("message send-as {ACCOUNT} {ABSENTEE} --body waiting --idempotency-key 1"),
         ] {
             run_ctl(&self.endpoints, &command).await;
+        }
+        // The test cluster has no storage for files.
+        if matches!(self.database, Database::Sqlite(_)) {
+            run_ctl(&self.endpoints, &format!("user upload {ACCOUNT} photo.png 10")).await;
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::ClusterFeature;
+use vesta_engine::admin_requests::Forget;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
@@ -23,10 +24,9 @@ use crate::groups::stored::{
     ALL_ACCOUNTS_KEY, DELEGATED_KEY, GROUP_KEY, Header, RENAMED_FROM_KEY, Sharing, VERSION_DIGITS, check_name,
     group_address, member_key, not_an_account, read_members,
 };
-use crate::groups::{Groups, UNSHARED_MEMBERS_MAX};
+use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, reference_key};
 use crate::refusal::require_upgraded_routers;
 use crate::refusal::respond;
-use crate::xep0045_muc::removal::keep_bans_of_group;
 
 #[async_trait]
 impl Service for Groups {
@@ -270,12 +270,18 @@ impl Groups {
     }
 }
 
-/// Keeps a removed account from shedding the bans of one of its groups. A group of all accounts needs nothing, because
-/// the name's next owner becomes a member.
+/// Tells a group's rooms of an account's removal while it is still a member, so that they can keep the group's ban. A
+/// group of all accounts needs nothing, because the name's next owner becomes a member.
 async fn keep_bans(context: &Context<'_>, group: &BareJid) -> Result<(), AccountError> {
-    let has_all_accounts = context.store().data(group, ALL_ACCOUNTS_KEY).await?.is_some();
-    if !has_all_accounts && let Some(header) = Header::read(context.store(), group).await? {
-        keep_bans_of_group(context, group, &header.name).await?;
+    if context.store().data(group, ALL_ACCOUNTS_KEY).await?.is_some() {
+        return Ok(());
+    }
+    let Some(header) = Header::read(context.store(), group).await? else { return Ok(()) };
+    // The group may be at another host than the account.
+    for service in context.module_domains_at(group.domain(), "muc") {
+        for (room, _) in values_by_account(context, &service, &reference_key(&header.name)).await? {
+            context.ask_shard(&room, Forget { grantee: context.account.jid.clone() }).await?;
+        }
     }
     Ok(())
 }

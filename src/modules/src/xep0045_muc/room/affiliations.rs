@@ -246,7 +246,8 @@ impl Room {
     }
 
     /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays, and a
-    /// group's ban becomes a personal one, because the account leaves its groups. The room may be left without an owner.
+    /// group's ban becomes a personal one, because the account leaves its groups. The room may be left without an
+    /// owner.
     pub(crate) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);

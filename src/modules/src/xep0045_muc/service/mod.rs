@@ -13,7 +13,7 @@
 //! | `block_lists` | keeps out the users on shared block lists |
 //! | `occupancy` | asks an account which rooms it has joined |
 //! | `plain_joins` | lets notifiers join without the MUC element |
-//! | `rename` | moves a renamed account's affiliations |
+//! | `rename` | moves a renamed account's affiliations, and revokes a removed one's |
 
 mod block_lists;
 mod commands;
