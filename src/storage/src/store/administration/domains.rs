@@ -14,20 +14,20 @@ const DELETE_RECORDS: [&str; 5] = [
      WHERE domain = $1 ORDER BY domain, metric, day, subject LIMIT $2) RETURNING domain",
     "DELETE FROM account_counts WHERE (domain, metric, day, client) IN (SELECT domain, metric, day, client \
      FROM account_counts WHERE domain = $1 ORDER BY domain, metric, day, client LIMIT $2) RETURNING domain",
-    "DELETE FROM catalog_sizes WHERE (domain, key) IN (SELECT domain, key FROM catalog_sizes WHERE domain = $1 LIMIT $2) \
+    "DELETE FROM catalog_sizes WHERE domain = $1 AND key IN (SELECT key FROM catalog_sizes WHERE domain = $1 LIMIT $2) \
      RETURNING domain",
     "DELETE FROM idempotency_keys WHERE key_digest IN (SELECT key_digest FROM idempotency_keys \
      WHERE domain = $1 ORDER BY domain, created_at LIMIT $2) RETURNING domain",
     // The audit log is the operator's. Without a domain, only an administrator of all domains can read an entry.
-    "UPDATE audit_log SET domain = '' WHERE id IN (SELECT id FROM audit_log WHERE domain = $1 ORDER BY domain, id LIMIT $2) \
-     RETURNING domain",
+    "UPDATE audit_log SET domain = '' WHERE id IN (SELECT id FROM audit_log \
+     WHERE (domain, id) > ($1, 0) AND domain <= $1 ORDER BY domain, id LIMIT $2) RETURNING domain",
 ];
 
 impl SqlStore {
     /// The subdomains of `parent` that have stored accounts or service entities. Costs one index lookup per stored
     /// domain.
     pub async fn stored_subdomains(&self, parent: &str) -> Result<Vec<String>, StoreError> {
-        let sql = "WITH RECURSIVE found (name) AS (SELECT (SELECT domain FROM accounts ORDER BY domain LIMIT 1) UNION ALL \
+        let sql = "WITH RECURSIVE found (name) AS (SELECT (SELECT domain FROM accounts WHERE domain > '' ORDER BY domain LIMIT 1) UNION ALL \
                    SELECT (SELECT domain FROM accounts WHERE domain > name ORDER BY domain LIMIT 1) FROM found WHERE name IS NOT NULL) \
                    SELECT name FROM found WHERE name LIKE $1 ESCAPE '!'";
         let pattern = format!("%.{}", escape_like(parent));
