@@ -196,27 +196,32 @@ async fn remove_from_file(server: &mut SingleServer, domains: &[&str]) {
 }
 
 #[tokio::test]
-async fn data_of_a_former_host_of_the_file_is_deleted_or_kept_only_on_request() {
+async fn data_of_a_former_host_of_the_file_is_deleted_or_kept() {
     let below = format!("eu.{TENANT}");
-    let mut server = SingleServer::start_with(&Options::with_hosts([TENANT.to_owned(), below.clone()])).await;
+    let empty = "empty.example";
+    let hosts = [TENANT.to_owned(), below.clone(), empty.to_owned()];
+    let mut server = SingleServer::start_with(&Options::with_hosts(hosts)).await;
     let endpoints = &server.endpoints.clone();
     endpoints.add_user(ANN).await;
     endpoints.add_user(&format!("ben@{below}")).await;
     run_ctl(endpoints, &format!("pubsub create {PUBSUB} news")).await;
     run_ctl(endpoints, &format!("pubsub create pubsub.{below} news")).await;
+    run_ctl(endpoints, &format!("pubsub create pubsub.{empty} news")).await;
     assert!(refusal(endpoints, &format!("domain delete {TENANT}")).await.contains("configuration file"));
     for name in [PUBSUB, "unknown.example", "invalid"] {
         assert!(refusal(endpoints, &format!("domain delete {name}")).await.contains("there is no domain"), "{name}");
     }
-    remove_from_file(&mut server, &[TENANT, &below]).await;
+    remove_from_file(&mut server, &[TENANT, &below, empty]).await;
 
-    assert!(refusal(endpoints, &format!("domain add {TENANT}")).await.contains("has stored data"));
+    assert!(refusal(endpoints, &format!("domain add {empty}")).await.contains("has stored data"));
+    run_ctl(endpoints, &format!("domain add {empty} --keep-data")).await;
+    assert!(run_ctl(endpoints, &format!("pubsub list pubsub.{empty}")).await.contains("news"));
     run_ctl(endpoints, &format!("domain delete {TENANT}")).await;
     run_ctl(endpoints, &format!("domain add {TENANT}")).await;
     assert_eq!(run_ctl(endpoints, &format!("user list {TENANT}")).await, "");
     assert_eq!(run_ctl(endpoints, &format!("pubsub list {PUBSUB}")).await, "");
-    // The host below the deleted one has kept its data.
-    run_ctl(endpoints, &format!("domain add {below} --keep-data")).await;
+    // The host below the deleted one has kept its data, which comes along with its accounts.
+    run_ctl(endpoints, &format!("domain add {below}")).await;
     assert!(run_ctl(endpoints, &format!("user list {below}")).await.contains("ben@"));
     assert!(run_ctl(endpoints, &format!("pubsub list pubsub.{below}")).await.contains("news"));
 }

@@ -88,7 +88,7 @@ pub(super) struct OneHost {
 struct NewHost {
     /// The name of the hosted domain.
     name: Domain,
-    /// Takes over the data that is stored for this name, as after an import or a move from the configuration file.
+    /// Takes over the nodes, rooms and settings that a removed domain of this name has left.
     #[serde(default)]
     keep_data: bool,
 }
@@ -99,7 +99,10 @@ async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Sa
     }
     // A host is added by storing a row with `HOST_KEY` and an empty value.
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
-    if !keep_data {
+    // Only a domain without accounts could be removed. So accounts come from an import or from a host that moves out
+    // of the configuration file, and the data is theirs.
+    let has_accounts = call.store.has_users(name.as_str()).await?;
+    if !keep_data && !has_accounts {
         if stored_data::exists(&call, name.as_str()).await? {
             let remedy = "delete it with `vesta ctl domain delete`, or take it over with --keep-data";
             return Err(failure!(Conflict, "domain-has-data", "{name} has stored data; {remedy}", name).at("name"));
