@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
-use vesta_wire::administration::AccountAction;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::command_registry::{Caller, Command, Input, SCOPE_FIELDS};
@@ -106,7 +105,7 @@ async fn end_local_sessions(admin: &Admin, host: &str) -> Result<()> {
         if !admin.is_suspended(host) {
             break;
         }
-        let close = |account| admin.run_account_action(account, AccountAction::CloseSessions { resource: None });
+        let close = |account| admin.close_sessions(account, None);
         for outcome in join_all(Vec::from_iter(batch.iter().map(close))).await {
             outcome?;
         }
