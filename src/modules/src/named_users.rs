@@ -4,8 +4,6 @@
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, StanzaType, ns};
 
-use crate::xep0045_muc::SUBSCRIPTION_NAMESPACE as MUCSUB;
-
 /// The users whom a stanza invites, subscribes or gives an affiliation. Those whom it bans or removes are left out.
 pub(crate) fn named_users(stanza: &Envelope) -> Vec<Jid> {
     let may_name_users = match stanza.kind {
@@ -20,7 +18,7 @@ pub(crate) fn named_users(stanza: &Envelope) -> Vec<Jid> {
 
     let mut addresses = Vec::new();
     for payload in stanza.children() {
-        if payload.is(MUCSUB, "subscribe") {
+        if payload.is(ns::MUCSUB, "subscribe") {
             addresses.extend(attribute(payload, "jid"));
         }
         addresses.extend(payload.children().flat_map(addresses_in));

@@ -63,6 +63,8 @@ pub const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
 pub const MUC_TRAFFIC: &str = "http://jabber.org/protocol/muc#traffic";
 /// XEP-0307: unique room names.
 pub const MUC_UNIQUE: &str = "http://jabber.org/protocol/muc#unique";
+/// MUC/Sub: subscriptions to rooms, as defined by ejabberd.
+pub const MUCSUB: &str = "urn:xmpp:mucsub:0";
 /// XEP-0049: private XML storage.
 pub const PRIVATE: &str = "jabber:iq:private";
 /// XEP-0050: ad-hoc commands.

@@ -37,7 +37,6 @@ mod subscription;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub(crate) use self::subscription::NAMESPACE as SUBSCRIPTION_NAMESPACE;
 pub use defaults::put_room_defaults;
 pub(crate) use directory::{PUBLIC_ROOMS, ROOMS, RoomSummary, load_title};
 pub use requests::GroupAffiliation;

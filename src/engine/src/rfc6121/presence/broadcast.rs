@@ -18,6 +18,7 @@ use crate::data::ports::Sessions;
 use crate::data::roster::Roster;
 use crate::data::session::{AvailablePresence, Session, SessionChange};
 use crate::data::store::StoreError;
+use crate::rfc6121::routing::size::without_content;
 use crate::rfc6121::routing::{deliver, offline};
 
 /// Handles initial presence (§4.2), or a presence update of an available resource (§4.4).
@@ -234,7 +235,7 @@ pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
 pub(crate) fn send_unfiltered(context: &Context<'_>, stanza: Envelope) {
     let stanza = match context.decide_by_policies(Direction::Outbound, &stanza) {
         PolicyDecision::Allow => stanza,
-        PolicyDecision::AllowWithoutContent => super::pending::without_content(&stanza),
+        PolicyDecision::AllowWithoutContent => without_content(&stanza),
         PolicyDecision::Deny => return,
     };
     if stanza.to.as_ref().is_some_and(|to| context.ports.domain_kind(to.domain()).is_some()) {

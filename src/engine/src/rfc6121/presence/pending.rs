@@ -8,11 +8,10 @@ use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
 use crate::api::hooks::Context;
 use crate::data::host::DomainKind;
 use crate::data::roster::Roster;
+use crate::rfc6121::routing::size::without_content;
 
 /// The maximum total size of the subscription requests that a resource gets when it becomes available.
 const REQUESTS_BYTES_MAX: usize = 2 << 20;
-/// The longest `id` that a request keeps when it loses its content.
-const ID_BYTES_MAX: usize = 256;
 
 /// The unanswered subscription requests to send to a resource that becomes available. They must fit into the session's
 /// outbound queue, so requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full
@@ -43,10 +42,4 @@ pub(super) fn repeat_unanswered_requests(context: &Context<'_>) {
             context.ports.route_client_stanza(Arc::new(request.clone().with_to(contact.to_bare())));
         }
     }
-}
-
-/// A copy of a subscription request with only its addresses, its type and an `id` of reasonable length.
-pub(crate) fn without_content(request: &Envelope) -> Envelope {
-    let id = request.id.clone().filter(|id| id.len() <= ID_BYTES_MAX);
-    Envelope { from: request.from.clone(), to: request.to.clone(), id, ..Envelope::new(request.kind) }
 }

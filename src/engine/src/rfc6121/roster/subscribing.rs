@@ -16,8 +16,9 @@ use crate::data::ports::Sessions;
 use crate::data::roster::{Roster, RosterItem, is_subscribed_to_contact};
 use crate::data::store::StoreError;
 use crate::data::subscription_state::{Request, ShouldForward, State};
-use crate::rfc6121::presence::pending::without_content;
 use crate::rfc6121::presence::{send_presence_to, send_unavailable_to};
+use crate::rfc6121::routing::contact::blocked_address_error;
+use crate::rfc6121::routing::size::without_content;
 use crate::rfc6121::routing::{Destination, bounce, deliver, destination};
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
@@ -328,7 +329,7 @@ impl Context<'_> {
         let mut stanza = Envelope::new(StanzaType::Presence(kind));
         let ends_subscription = matches!(kind, PresenceType::Unsubscribe | PresenceType::Unsubscribed);
         if !ends_subscription && !self.admits(to) {
-            return Err(crate::rfc6121::routing::contact::blocked_address_error());
+            return Err(blocked_address_error());
         }
         if let Some(child) = child {
             stanza.append(child);

@@ -16,6 +16,7 @@ use super::decide::{is_from_known_room, is_stored, match_address};
 use super::deliver::reply;
 use super::filter;
 use super::rules::AddressMatch;
+use super::size::without_content;
 use crate::api::account::Account;
 use crate::api::address_policy::PolicyDecision;
 use crate::api::deployment::Deployment;
@@ -23,7 +24,6 @@ use crate::api::hooks::{Contact, Context, Direction, FilterDecision, Flow};
 use crate::data::host::DomainKind;
 use crate::data::relayed;
 use crate::data::store::StoreError;
-use crate::rfc6121::presence::pending::without_content;
 
 /// A stanza that the guards let pass between an account and its peer.
 pub(crate) struct Admitted(Arc<Envelope>);

@@ -11,6 +11,14 @@ use crate::api::hooks::Context;
 /// The maximum size of an IQ result's content. A list from a service can be larger than any stanza that the service
 /// received.
 const RESPONSE_BYTES_MAX: usize = 3 << 20;
+/// The longest `id` that a stanza keeps when it loses its content.
+const ID_BYTES_MAX: usize = 256;
+
+/// A copy of a stanza with only its addresses, its type and an `id` of reasonable length.
+pub(crate) fn without_content(stanza: &Envelope) -> Envelope {
+    let id = stanza.id.clone().filter(|id| id.len() <= ID_BYTES_MAX);
+    Envelope { from: stanza.from.clone(), to: stanza.to.clone(), id, ..Envelope::new(stanza.kind) }
+}
 
 /// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza
 /// is refused.

@@ -10,7 +10,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid, IqType, Jid, Messag
 use crate::xep0045_muc::messages::sets_subject;
 
 /// The namespace of the requests, and the disco feature.
-pub const NAMESPACE: &str = "urn:xmpp:mucsub:0";
+pub const NAMESPACE: &str = vesta_xmpp::ns::MUCSUB;
 const EVENT_NAMESPACE: &str = "http://jabber.org/protocol/pubsub#event";
 const NODE_PREFIX: &str = "urn:xmpp:mucsub:nodes:";
 
