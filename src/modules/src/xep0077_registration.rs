@@ -220,7 +220,9 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
 async fn may_remove_itself(context: &Context<'_>) -> Result<bool, StanzaError> {
     let access = context.store().access(&context.account.jid).await?.unwrap_or_default();
     let has_rights = context.is_privileged() || access.has_role;
-    let is_from_provider = access.is_external() || !access.has_password;
+    // Certificates and Kerberos create accounts without owning them.
+    let has_only_providers = !access.has_password && !access.provider_links.is_empty();
+    let is_from_provider = access.is_external() || has_only_providers;
     Ok(!has_rights && !is_from_provider)
 }
 

@@ -20,8 +20,8 @@ mod sources;
 mod table;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
+use tokio::time::Instant;
 use vesta_tests::deployment::{Cluster, Endpoints, SingleServer};
 use vesta_tests::{WAIT_TIMEOUT, postgres};
 
