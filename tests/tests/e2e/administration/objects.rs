@@ -91,7 +91,8 @@ async fn objects_round_trip_and_patch_changes_only_the_given_fields() {
     assert_eq!(api.request_ok(&format!("PATCH /roles/{romeo}"), json!({ "domain": "" })).await["domain"], Value::Null);
     assert_eq!(api.request("PATCH /rules/quiet", json!({ "name": "loud" })).await.0, StatusCode::BAD_REQUEST);
     assert_eq!(api.request_ok("POST /domains", json!({ "name": "new.example" })).await["source"], "database");
-    assert_eq!(api.get("/domains/new.example").await, json!({ "name": "new.example", "source": "database" }));
+    let added = json!({ "name": "new.example", "source": "database", "state": "active", "isolated": false });
+    assert_eq!(api.get("/domains/new.example").await, added);
 }
 
 async fn check_list_routes(api: &ApiClient) {
