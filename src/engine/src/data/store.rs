@@ -140,6 +140,11 @@ pub trait Store: Send + Sync + 'static {
         Ok(Some(NameOwner { id: AccountId::from_name(name), since: Timestamp(0) }))
     }
 
+    /// Whether a removed account may have had this name. If not, all stored messages from the name are its owner's.
+    async fn may_have_removed_owner(&self, _name: &BareJid) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+
     /// When an account was created, whatever its names since then. The time is 0 for an imported account, and `None` if
     /// the account does not exist.
     async fn creation_time(&self, account: &BareJid) -> Result<Option<Timestamp>, StoreError> {

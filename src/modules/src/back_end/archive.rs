@@ -22,7 +22,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 use super::commands::enabled_host;
 use super::delivery::CLOCK_SKEW_MS;
 use super::idempotency;
-use crate::retraction::no_message;
+use crate::retraction::{EarlierOwners, no_message};
 use crate::senders::{Sender, Senders};
 use crate::xep0045_muc::administration::senders::subscribers_by_occupant_id;
 use crate::xep0045_muc::administration::{check_room, no_room};
@@ -69,6 +69,8 @@ pub(super) struct Archive<'a> {
     pub(super) owner: BareJid,
     /// The other party of the conversation. `None` if the owner is a room.
     pub(super) peer: Option<BareJid>,
+    /// `None` if the peer's name has had no other owner.
+    pub(super) earlier_owners: Option<EarlierOwners>,
     senders: Senders,
     /// The room's subscribers by occupant id. They are read when first needed.
     subscribers: Option<BTreeMap<String, BareJid>>,
@@ -96,7 +98,11 @@ impl<'a> Archive<'a> {
                 check_room(call, &owner)?;
             }
         }
-        Ok(Self { call, host, owner, peer, senders: Senders::default(), subscribers: None })
+        let earlier_owners = match &peer {
+            Some(peer) => EarlierOwners::find(call.database(), call.engine().routes(), &owner, peer).await?,
+            None => None,
+        };
+        Ok(Self { call, host, owner, peer, earlier_owners, senders: Senders::default(), subscribers: None })
     }
 
     /// Selects the newest messages.
@@ -164,13 +170,15 @@ impl<'a> Archive<'a> {
         Some(nick)
     }
 
-    /// The real sender. Earlier releases have stored it only in rooms that show real addresses.
-    pub(super) async fn sender(&mut self, message: &Element) -> Result<Sender> {
+    /// The real sender of an entry, whose parsed stanza is `message`. Earlier releases have stored it only in rooms
+    /// that show real addresses.
+    pub(super) async fn sender(&mut self, entry: &StoredMessage, message: &Element) -> Result<Sender> {
         let store = self.call.database();
         let (from, occupant_id) = retraction::author(message);
         let is_from_occupant = self.nick(message).is_some();
         if !is_from_occupant {
-            return Ok(Sender { sender: Some(from.to_owned()), sender_removed: false });
+            let sender_removed = self.earlier_owners.as_ref().is_some_and(|it| it.have_written(entry, message));
+            return Ok(Sender { sender: Some(from.to_owned()), sender_removed });
         }
         if let Some(author) = audit::author(message) {
             return Ok(self.senders.name(store, Some(author)).await?);

@@ -17,6 +17,7 @@ use super::draft::Draft;
 use super::idempotency::send_once;
 use crate::entity::parse_stored_xml;
 use crate::retraction::{Scan, message_removed, remove_from_both_archives};
+use crate::senders::Sender;
 use crate::xep0045_muc::requests::RemoveMessage;
 
 const SCAN_BATCH_SIZE: u32 = 250;
@@ -72,8 +73,7 @@ fn reuses_id(later: &StoredMessage, message: &Element, id: &str) -> bool {
 }
 
 /// The author of a message. Fails unless the author is a local user whom the caller may manage.
-async fn managed_author(call: &CommandContext, archive: &mut Archive<'_>, message: &Element) -> Result<BareJid> {
-    let sender = archive.sender(message).await?;
+async fn managed_author(call: &CommandContext, sender: Sender) -> Result<BareJid> {
     // The name of a removed sender may belong to another user by now.
     let author = if sender.sender_removed { None } else { sender.sender.and_then(|it| BareJid::parse(&it).ok()) };
     let is_managed = |user: &BareJid| {
@@ -95,7 +95,8 @@ async fn draft_as_author(
     reference: Element,
 ) -> Result<Draft> {
     let message = parse_stored_xml(&stored.stanza)?;
-    let author = managed_author(call, archive, &message).await?;
+    let sender = archive.sender(stored, &message).await?;
+    let author = managed_author(call, sender).await?;
     // If the message is itself a correction, clients know it by the id of its original.
     let id = corrected_id(&message).or(sender_assigned_ids(&message).next());
     let id = id.ok_or_else(|| {

@@ -16,7 +16,7 @@ use vesta_xmpp::{Element, ns};
 
 use super::archive::{Archive, InConversation, InRoom, Place};
 use super::draft::is_custom_data;
-use super::versions::{PageBuilder, Versions};
+use super::versions::{Item, PageBuilder};
 use crate::retraction::Scan;
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -51,7 +51,7 @@ struct Message {
     time: Time,
     /// The real sender under its current name, or the room itself. Missing if it is not known.
     from: Option<String>,
-    /// Whether the sender of a room's message has been removed. Its name may have a new owner.
+    /// Whether the sender has been removed. Its name may have a new owner.
     #[schemars(extend("x-column" = false))]
     from_removed: bool,
     /// The sender's nickname in a room.
@@ -67,6 +67,9 @@ struct Message {
     #[schemars(extend("x-column" = false))]
     edits: Vec<Version>,
     deleted: bool,
+    /// The retraction that has deleted the message, if it has content of its own, such as a fallback text.
+    #[schemars(extend("x-column" = false))]
+    retraction: Option<Version>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -74,6 +77,13 @@ struct Version {
     time: Time,
     #[serde(flatten)]
     content: Content,
+}
+
+impl Version {
+    fn of(id: StoredId, message: Element) -> Self {
+        let arrived_at = vesta_engine::audit::arrival_time(id, &message);
+        Self { time: Time(arrived_at.0), content: Content::of(message) }
+    }
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -121,10 +131,11 @@ async fn list<P: Place>(call: CommandContext, Query { place, paging }: Query<P>)
 async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Paging) -> Result<Page<Message>> {
     // The fetch limit includes one row beyond the page.
     let page_size = paging.fetch_limit() as usize - 1;
-    let Some((mut builder, carried_corrections)) = PageBuilder::new(paging.start_key(), page_size) else {
+    let earlier_owners = archive.earlier_owners.clone();
+    let Some((mut builder, carried)) = PageBuilder::new(paging.start_key(), page_size, earlier_owners) else {
         return Err(invalid!("cursor-invalid", "invalid cursor").at("cursor"));
     };
-    builder.add(&archive.load(carried_corrections).await?);
+    builder.add(&archive.load(carried).await?);
     let batch_size = paging.fetch_limit().clamp(64, 250) as u32;
     let query = StoredQuery { before: Some(builder.before), ..archive.query(batch_size) };
     // A scan stops at a limit on messages and bytes, and a correction can be up to one such limit away from its
@@ -137,37 +148,29 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     }
     let unread_before = scan.rest.and_then(|rest| rest.before);
     let (messages, next) = builder.finish(unread_before);
-    let ids = archive.stanza_ids(messages.iter().map(|(id, _)| id.0).collect()).await?;
+    let ids = archive.stanza_ids(messages.iter().map(|item| item.first.id.0).collect()).await?;
     // The ids end at the first expired message, and then so does the list.
     let has_reached_expired = ids.len() != messages.len();
     let mut page = Page { items: Vec::new(), next: if has_reached_expired { None } else { next }, total: None };
-    for (id, (first_id, versions)) in ids.into_iter().zip(messages) {
-        if let Some(message) = describe_message(&mut archive, id, first_id, versions).await? {
+    for (id, item) in ids.into_iter().zip(messages) {
+        if let Some(message) = describe_message(&mut archive, id, item).await? {
             page.items.push(message);
         }
     }
     Ok(page)
 }
 
-/// Builds the row for a message and its corrections. `id` is the message's stanza id, and `first_id` is the stored id
-/// of its first version. `None` if there is no version.
-async fn describe_message(
-    archive: &mut Archive<'_>,
-    id: String,
-    first_id: StoredId,
-    versions: Versions,
-) -> Result<Option<Message>> {
-    let first = &versions[&first_id];
-    let sender = archive.sender(first).await?;
+/// Builds the row for an item. `id` is the message's stanza id. `None` if there is no version.
+async fn describe_message(archive: &mut Archive<'_>, id: String, item: Item) -> Result<Option<Message>> {
+    let Item { first: first_entry, versions, retraction } = item;
+    let first = &versions[&first_entry.id];
+    let sender = archive.sender(&first_entry, first).await?;
     let nick = archive.nick(first).map(str::to_owned);
     let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
     let deleted = is_parsed_tombstone(first);
-    let sent_at = vesta_engine::audit::arrival_time(first_id, first);
-    let mut edits = Vec::new();
-    for (stored_id, version) in versions {
-        let arrived_at = vesta_engine::audit::arrival_time(stored_id, &version);
-        edits.push(Version { time: Time(arrived_at.0), content: Content::of(version) });
-    }
+    let sent_at = vesta_engine::audit::arrival_time(first_entry.id, first);
+    let mut edits = Vec::from_iter(versions.into_iter().map(|(id, version)| Version::of(id, version)));
+    let retraction = retraction.and_then(|mut item| item.versions.pop_first());
     // The newest version is the message's content, and the others remain as its edits.
     let Some(newest) = edits.pop() else { return Ok(None) };
     let edited = if edits.is_empty() { None } else { Some(newest.time) };
@@ -182,5 +185,6 @@ async fn describe_message(
         edited,
         edits,
         deleted,
+        retraction: retraction.map(|(id, message)| Version::of(id, message)),
     }))
 }

@@ -22,6 +22,7 @@ use vesta_notice::Notice;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
+use super::earlier_owners::AmendmentFilter;
 use super::{RetractedMessages, Scan, Tombstone};
 use crate::destruction::{Act, Guard, Permit};
 use crate::entity::parse_stored_xml;
@@ -39,6 +40,7 @@ const VIEWS: [View; 2] = [View::Archived, View::Waiting];
 pub(crate) fn register(hooks: &mut Hooks, policy: RetractedMessages) {
     let handler = Arc::new(Retractor { policy });
     hooks.outbound_message(Order::Records, handler.clone());
+    hooks.inbound_message(Order::Filters, Arc::new(AmendmentFilter));
     hooks.inbound_message(Order::Records, handler.clone());
     request::register_json::<Remove, _>(hooks, handler);
 }
@@ -230,9 +232,17 @@ fn other_party(message: &Element, account: &BareJid) -> BareJid {
 #[async_trait]
 impl Respond<Remove, Error> for Retractor {
     async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> Result<(), Error> {
-        let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
+        let (stored, message, conversation) = load(context.store(), &context.account.jid, id).await?;
+        let peer = other_party(&message, &context.account.jid);
+        let (sender, _occupant) = author(&message);
+        // A next owner's correction is no version of an earlier owner's message.
+        let peer_tenure = context.tenure_of(&peer).await?;
+        let is_from_current_peer = peer != context.account.jid
+            && sender == peer.as_str()
+            && peer_tenure.covers_message(stored.id, &stored.stanza);
+        let tenure = if is_from_current_peer { peer_tenure } else { Tenure::UNLIMITED };
         let permit = Guard::for_user(context).may_destroy(Act::Retract).ok();
-        tombstone(context, &context.random_id(), permit).store(context, &stored, conversation).await?;
+        tombstone(context, &context.random_id(), permit).store_within(context, &stored, conversation, tenure).await?;
         Ok(())
     }
 }

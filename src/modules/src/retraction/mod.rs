@@ -17,6 +17,7 @@
 //!   (`admin/services/plugins/webhook_withdrawal`)
 
 mod direct;
+mod earlier_owners;
 mod scan;
 
 use schemars::JsonSchema;
@@ -30,6 +31,7 @@ use vesta_engine::{StoreError, audit};
 use vesta_xmpp::{Element, ns};
 
 pub(crate) use self::direct::{declare, message_removed, no_message, register, remove_from_both_archives};
+pub(crate) use self::earlier_owners::EarlierOwners;
 pub(crate) use self::scan::Scan;
 use crate::destruction::Permit;
 

@@ -148,6 +148,14 @@ impl Store for SqlStore {
         super::accounts::ids::name_owner(&self.reader, name).await
     }
 
+    async fn may_have_removed_owner(&self, name: &BareJid) -> Result<bool, StoreError> {
+        // An account from before release 0.1.3 leaves no row. `keeps-retracted` marks a database that has had such
+        // accounts.
+        let sql = "SELECT 1 FROM account_ids WHERE name = $1 AND account IS NULL \
+                   UNION ALL SELECT 1 FROM deployment_secrets WHERE name = 'keeps-retracted' LIMIT 1";
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Jid(name)]).await?.is_some())
+    }
+
     async fn creation_time(&self, account: &BareJid) -> Result<Option<Timestamp>, StoreError> {
         super::accounts::ids::creation_time(&self.reader, account).await
     }

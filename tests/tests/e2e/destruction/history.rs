@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use vesta_tests::deployment::DOMAIN;
 
-use super::{Site, retract};
+use super::{Policy, Site, retract};
 use crate::plugins::online_users;
 
-/// The `body`, `custom` and `deleted` of each listed message, oldest first.
+/// The `body`, `custom`, `deleted` and retraction's body of each listed message, oldest first.
 async fn list(site: &Site, path: &str, page_size: u32) -> Value {
     let mut messages = Vec::new();
     let mut cursor = Value::Null;
@@ -14,7 +14,8 @@ async fn list(site: &Site, path: &str, page_size: u32) -> Value {
         let mut page =
             site.api.request_ok(&format!("GET {path}"), json!({ "limit": page_size, "cursor": cursor })).await;
         let items = page["items"].as_array().expect("a list");
-        messages.extend(items.iter().map(|it| json!([it["body"], it["custom"], it["deleted"]])));
+        messages
+            .extend(items.iter().map(|it| json!([it["body"], it["custom"], it["deleted"], it["retraction"]["body"]])));
         cursor = page["next"].take();
         if cursor.is_null() {
             return messages.into_iter().rev().collect();
@@ -23,8 +24,14 @@ async fn list(site: &Site, path: &str, page_size: u32) -> Value {
 }
 
 #[tokio::test]
-async fn only_a_retraction_that_has_removed_a_message_is_left_out() {
-    let site = Site::start("").await;
+async fn no_retraction_hides_its_own_content() {
+    for policy in [Policy::Delete, Policy::Keep] {
+        check_history(policy).await;
+    }
+}
+
+async fn check_history(policy: Policy) {
+    let site = Site::start(&policy.settings()).await;
     let [mut ann, mut ben] = online_users(&site.server.endpoints, ["ann", "ben"]).await;
     let room = format!("garden@rooms.{DOMAIN}");
     ann.join_room(&room, "ann").await;
@@ -51,16 +58,44 @@ async fn only_a_retraction_that_has_removed_a_message_is_left_out() {
         }
         ben.expect_stanza(&[">last<"]).await;
         let expected = json!([
-            [null, null, true],
-            ["made up", null, false],
-            ["same id", null, false],
-            [null, [1], false],
-            [null, [2], false],
-            [null, [3], false],
-            ["last", null, false],
+            [null, null, true, "fallback"],
+            ["made up", null, false, null],
+            ["same id", null, false, null],
+            [null, [1], false, null],
+            [null, [2], false, null],
+            [null, [3], false, null],
+            ["last", null, false, null],
         ]);
         for page_size in [1, 2, 3, 50] {
-            assert_eq!(list(&site, &path, page_size).await, expected, "{kind}, pages of {page_size}");
+            assert_eq!(list(&site, &path, page_size).await, expected, "{policy:?}, {kind}, pages of {page_size}");
         }
+    }
+}
+
+/// A cursor carries 200 retractions to the pages of their messages. Further ones are listed as messages.
+#[tokio::test]
+async fn retractions_beyond_a_cursor_stay_visible() {
+    const COUNT: usize = 230;
+    let site = Site::start("").await;
+    let [mut ann, mut ben] = online_users(&site.server.endpoints, ["ann", "ben"]).await;
+    let to = ben.bare_jid.clone();
+    for number in 0..COUNT {
+        ann.send(format!("<message to='{to}' type='chat' id='m{number}'><body>.</body></message>"));
+    }
+    for number in 0..COUNT {
+        let content = retract(&format!("m{number}")) + &format!("<body>{number}</body>");
+        ann.send(format!("<message to='{to}' type='chat' id='r{number}'>{content}</message>"));
+        ben.expect_stanza(&[&format!(">{number}<")]).await;
+    }
+    let path = format!("/users/{to}/conversations/{}/messages", ann.bare_jid);
+    for page_size in [7, 50, 500] {
+        let listed = list(&site, &path, page_size).await;
+        let items = listed.as_array().expect("a list");
+        let texts = items.iter().flat_map(|it| [&it[0], &it[3]]).filter_map(Value::as_str);
+        let mut numbers = Vec::from_iter(texts.map(|text| text.parse::<usize>().expect("a retraction's text")));
+        numbers.sort_unstable();
+        assert_eq!(numbers, Vec::from_iter(0..COUNT), "pages of {page_size}");
+        let items_max = if page_size == 500 { COUNT } else { 2 * COUNT - 200 };
+        assert!(items.len() <= items_max, "{} items in pages of {page_size}", items.len());
     }
 }

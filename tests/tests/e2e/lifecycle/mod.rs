@@ -9,9 +9,10 @@
 //! | `sources` | finds the rows in the source code |
 //! | `scene`, `search` | put an address into the places; find it there |
 //! | this one | the columns rename, removal, erasure and deletion of the domain |
-//! | `next_owner` | the columns for the name's next owner |
+//! | `next_owner`, `amendments` | the columns for the name's next owner |
 //! | `ended_rights` | the column for the end of a right |
 
+mod amendments;
 mod ended_rights;
 mod next_owner;
 mod scene;
