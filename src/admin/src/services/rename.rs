@@ -45,6 +45,7 @@ pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
 pub(crate) async fn begin(admin: &Admin, old: &BareJid, new: &NamePermit) -> Result<()> {
     let rename = Rename { old: old.clone(), new: BareJid::clone(new) };
     finish_removal(admin, &rename.new).await?;
+    admin.store.store_derived_tenure(old).await?;
     for _ in 0..DRAIN_ATTEMPTS {
         // `Drain` closes the account's sessions. Its answer is `Some` until they have ended and their unacked messages
         // are stored.

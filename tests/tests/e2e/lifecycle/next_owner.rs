@@ -5,6 +5,7 @@ use vesta_tests::deployment::{DOMAIN, Options, PASSWORD};
 use vesta_tests::process::run_vesta;
 
 use super::scene::publish;
+use super::search::Database;
 use crate::fixtures::{account_jid, wait_until, write_file};
 use crate::identity::site::{ROOM, Site, UNARCHIVED_ROOM, User, assert_shows};
 
@@ -106,6 +107,16 @@ impl Succession {
         Self { site, heir, ben, eve }
     }
 
+    /// Leaves the database as a rename by release 0.1.3 does: without the time of the rename, and without marks.
+    async fn forget_tenure(&self, keeps_audit_log: bool) {
+        let database = Database::Sqlite(self.site.server.endpoints.admin_data_directory.join("vesta.db"));
+        database.query("UPDATE account_ids SET named_at = NULL").await;
+        database.query("UPDATE log_entries SET stanza = CAST(replace(stanza, '<tenure ', '<unused ') AS BLOB)").await;
+        if !keeps_audit_log {
+            database.query("DELETE FROM audit_log").await;
+        }
+    }
+
     /// The heir is a stranger to the first Ann's correspondent, but not to its own.
     async fn check_strangers(&mut self) {
         let Self { site, heir, ben, eve } = self;
@@ -196,6 +207,34 @@ async fn erasure_of_a_next_owner_deletes_only_its_own_data() {
     for origin in [Origin::New, Origin::Renamed, Origin::Imported] {
         Box::pin(Succession::start(origin)).await.check_erasure().await;
     }
+}
+
+#[tokio::test]
+async fn owner_renamed_by_an_earlier_release_inherits_nothing() {
+    for keeps_audit_log in [true, false] {
+        let mut succession = Box::pin(Succession::start(Origin::Renamed)).await;
+        succession.forget_tenure(keeps_audit_log).await;
+        succession.check_items().await;
+        let Succession { site, heir, ben, eve } = &mut succession;
+        site.ctl("setting set modules.strangers.enabled true").await;
+        heir.write(&ben.jid, "unknown").await;
+        assert_shows(&ben.news().await, &[], &["unknown"]);
+        site.ctl("setting set modules.strangers.enabled false").await;
+        heir.retract(&ben.jid, "inherited").await;
+        heir.write(EVE, "later").await;
+        eve.news().await;
+        ben.news().await;
+        site.erase(heir).await;
+        assert_shows(&(ben.archive("").await + &eve.archive("").await), &["inherited"], &["own-1", "own-2", "later"]);
+    }
+}
+
+#[tokio::test]
+async fn owner_renamed_by_an_earlier_release_takes_only_its_own_messages_to_another_name() {
+    let mut succession = Box::pin(Succession::start(Origin::Renamed)).await;
+    succession.forget_tenure(true).await;
+    succession.check_rename().await;
+    succession.check_retractions().await;
 }
 
 #[tokio::test]

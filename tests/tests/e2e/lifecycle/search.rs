@@ -24,9 +24,9 @@ pub enum Database {
 
 impl Database {
     /// The only column of a query's rows.
-    async fn query(&self, sql: &str) -> Vec<String> {
+    pub async fn query(&self, sql: &str) -> Vec<String> {
         const SCRIPT: &str = "import sqlite3, sys\n\
-            for row in sqlite3.connect(sys.argv[1]).execute(sys.argv[2]): print(row[0])";
+            for row in sqlite3.connect(sys.argv[1], isolation_level=None).execute(sys.argv[2]): print(row[0])";
         let output = match self {
             Self::Postgres(url) => postgres::execute_sql(url, &format!("SET bytea_output = escape; {sql}")).await,
             Self::Sqlite(path) => {

@@ -48,6 +48,7 @@ pub(crate) struct Report {
 /// Removes the account if it exists, and then deletes its traces.
 pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
     complete_renames(admin, account).await?;
+    admin.store.store_derived_tenure(account).await?;
     let call = admin.to_module_call();
     let modules = CommandSet::get().modules.account_data();
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);

@@ -5,6 +5,7 @@
 //! the account has no messages, or 0 or NULL if that is unknown. An account without a row has its name as its id.
 //!
 //! The account's [tenure](vesta_engine::tenure) of its name starts at `named_at`, or at its creation if that is NULL.
+//! Earlier releases left it NULL in a rename too: see `earlier_renames`.
 
 use vesta_engine::account_id::{AccountId, IdOwner, NameOwner};
 use vesta_engine::message_store::StoredId;
@@ -13,6 +14,7 @@ use vesta_engine::tenure::{Tenure, TenureChange};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
+use super::earlier_renames;
 use crate::database::reads::Reader;
 use crate::database::{Value, read_account_jid};
 use crate::store::SqlStore;
@@ -24,22 +26,33 @@ struct History {
     tenure: Tenure,
     /// The tenure of its name before the last rename.
     former_tenure: Tenure,
+    /// Whether `tenure` starts with a rename by an earlier release, and is not stored yet.
+    is_tenure_derived: bool,
 }
 
 async fn read_history(reader: &Reader, name: &BareJid) -> Result<Option<History>, StoreError> {
     // A new account's credential generation starts at its time of creation, in microseconds. An imported account's does
-    // not, and its `since` is 0.
+    // not, and its `since` is 0. A rename raises the generation to its own time, so `renamed_by` is an upper bound for
+    // the time of a rename that has left no `named_at`. It is 0 if there was none, or if the name has no removed owner.
     let sql = "SELECT COALESCE(id, a.account) AS id, \
                COALESCE(since, CASE WHEN generation / 1000 >= created_at THEN created_at ELSE 0 END) AS since, \
-               COALESCE(named_at, 0) AS named_at, COALESCE(formerly_named_at, 0) AS formerly_named_at \
+               COALESCE(named_at, 0) AS named_at, COALESCE(formerly_named_at, 0) AS formerly_named_at, \
+               CASE WHEN named_at IS NULL AND generation / 1000 > created_at \
+               AND EXISTS (SELECT 1 FROM account_ids o WHERE o.name = $1 AND o.account IS NULL) \
+               THEN generation / 1000 ELSE 0 END AS renamed_by \
                FROM accounts a LEFT JOIN account_ids i ON i.account = a.account WHERE a.account = $1";
     let Some(row) = reader.fetch_optional_row(sql, &[Value::Jid(name)]).await? else { return Ok(None) };
     let created_at = Timestamp(row.get_u64("since")?);
     let tenure = |column| row.get_u64(column).map(|start| Tenure(created_at.max(Timestamp(start))));
+    let derived_tenure = match row.get_u64("renamed_by")? {
+        0 => None,
+        latest => earlier_renames::derive_tenure(reader, name, created_at, Timestamp(latest)).await?,
+    };
     Ok(Some(History {
         id: AccountId::new(&row.get::<String>("id")?),
         created_at,
-        tenure: tenure("named_at")?,
+        tenure: derived_tenure.unwrap_or(tenure("named_at")?),
+        is_tenure_derived: derived_tenure.is_some(),
         former_tenure: tenure("formerly_named_at")?,
     }))
 }
@@ -77,6 +90,17 @@ impl SqlStore {
     async fn has_predecessor(&self, name: &BareJid) -> Result<bool, StoreError> {
         let sql = "SELECT 1 FROM account_ids WHERE name = $1 AND account IS NULL AND NOT is_being_erased LIMIT 1";
         Ok(self.reader.fetch_optional_row(sql, &[Value::Jid(name)]).await?.is_some())
+    }
+
+    /// Stores the tenure of an account that an earlier release has renamed, and marks its older messages. Call it
+    /// before a rename or an erasure, which read only stored tenures.
+    pub async fn store_derived_tenure(&self, account: &BareJid) -> Result<(), StoreError> {
+        let history = read_history(&self.reader, account).await?;
+        let Some(History { tenure, is_tenure_derived: true, .. }) = history else { return Ok(()) };
+        self.mark_older_messages(account, tenure).await?;
+        let Tenure(start) = tenure;
+        let sql = "UPDATE account_ids SET named_at = $2 WHERE account = $1 AND named_at IS NULL";
+        self.reader.fetch_rows(sql, &[Value::Jid(account), Value::from_u64(start.0)]).await.map(drop)
     }
 
     /// The tenures of the account whose rename is pending.
