@@ -142,6 +142,11 @@ pub trait Server: Send + Sync {
     /// Deletes the files in a folder of the file storage, and returns how many it could delete.
     async fn delete_files(&self, folder: &[String]) -> usize;
 
+    /// Whether the file storage has this file. `None` if this router cannot find out.
+    async fn has_file(&self, _path: &[String]) -> Option<bool> {
+        None
+    }
+
     /// Deletes one file from the file storage, and returns whether it could.
     async fn delete_file(&self, _path: &[String]) -> bool {
         false

@@ -165,6 +165,8 @@ pub struct Erasure {
     pub tenure: Tenure,
     /// Whether other accounts, rooms and nodes keep the erased account's messages and items.
     pub keep_conversations: bool,
+    /// The paths of the account's files that the router has found in the file storage before the account's removal.
+    pub found_files: Vec<Vec<String>>,
     /// The number of deleted files.
     pub deleted_file_count: usize,
     /// The number of files left for the connection managers' periodic cleanup.
@@ -182,6 +184,7 @@ impl Erasure {
             account,
             tenure: Tenure::UNLIMITED,
             keep_conversations,
+            found_files: Vec::new(),
             deleted_file_count: 0,
             remaining_file_count: 0,
             deleted_message_count: 0,

@@ -6,6 +6,7 @@
 //! - `settings`, `secrets`, `domains`: run-time settings; the encryption of stored secrets; certificates and DNS
 //!   records
 //! - `erasure`, `rename`, `listed_names`: erase and rename accounts; update the settings and rules that name them
+//! - `removed_files`: deletes a removed account's uploaded files
 //! - `directory`, `user_index`, `backfills`: the LDAP synchronization; the index of users' names; indexes over older
 //!   data
 //! - `execution`: runs a command, for every front end
@@ -30,6 +31,7 @@ pub mod listed_names;
 pub(crate) mod logins;
 pub(crate) mod module_port;
 pub(crate) mod plugins;
+pub mod removed_files;
 pub(crate) mod rename;
 pub(crate) mod routers;
 pub(crate) mod secrets;

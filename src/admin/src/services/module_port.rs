@@ -191,6 +191,19 @@ impl Server for ModulePort {
         deleted
     }
 
+    async fn has_file(&self, path: &[String]) -> Option<bool> {
+        let files = self.admin.files.as_ref().ok()?;
+        match files.head(&Path::from_iter(path.iter().map(String::as_str))).await {
+            Ok(_) => Some(true),
+            Err(object_store::Error::NotFound { .. }) => Some(false),
+            Err(error) => {
+                // A router need not have access to the storage.
+                tracing::debug!(%error, "cannot look up a file");
+                None
+            }
+        }
+    }
+
     async fn delete_file(&self, path: &[String]) -> bool {
         let Ok(files) = &self.admin.files else { return false };
         let outcome = files.delete(&Path::from_iter(path.iter().map(String::as_str))).await;

@@ -18,7 +18,7 @@ use vesta_management::{CommandContext, Database, Declarations, Role};
 use vesta_xmpp::BareJid;
 
 use super::deletion;
-use super::owners::{former_entities, home_entity, records_by_owner};
+use super::owners::{folder, former_entities, home_entity, records_by_owner};
 use super::records::{self, FileRecord};
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
@@ -45,11 +45,6 @@ async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<
         files.extend(stored.map(|record| (entity.clone(), record)));
     }
     Ok(files)
-}
-
-/// The path segments of an entity's folder in the file storage.
-fn folder(host: &str, entity: &BareJid) -> Vec<String> {
-    vec![host.into(), entity.local().unwrap_or_default().into()]
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -160,24 +155,38 @@ impl AccountData for UploadedFiles {
 
     /// Counts the files now, because their stored metadata is deleted with the account.
     async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-        erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
+        for (entity, FileRecord { id, .. }) in stored_files(call.database(), &erasure.account).await? {
+            erasure.remaining_file_count += 1;
+            let path = [folder(erasure.account.domain(), &entity), vec![id]].concat();
+            if call.has_file(&path).await == Some(true) {
+                erasure.found_files.push(path);
+            }
+        }
         Ok(())
     }
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
-        // Only a folder that holds no other account's files is deleted here. The periodic sweep deletes the files in a
-        // shared folder, and the files that the account uploaded under former names.
-        let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;
-        if !others.is_empty() {
-            return Ok(());
+        // The account's removal has deleted the files that it could.
+        let mut deleted = 0;
+        for path in &erasure.found_files {
+            if call.has_file(path).await == Some(false) {
+                deleted += 1;
+            }
         }
-        let deleted = call.delete_files(&folder(erasure.account.domain(), &home)).await;
+        // Only a folder that holds no other account's files is emptied here. The periodic sweep deletes what is left in
+        // a shared folder, and in the folders of the account's former names.
+        let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;
+        let is_shared = !others.is_empty();
+        if !is_shared {
+            deleted += call.delete_files(&folder(erasure.account.domain(), &home)).await;
+        }
         erasure.deleted_file_count += deleted;
         erasure.remaining_file_count = erasure.remaining_file_count.saturating_sub(deleted);
         // The entity's name is a hash of the account's address, and the entity would stay until its folder is swept.
         // The folder is empty now, so reporting a completed sweep removes the entity at once.
-        if deleted > 0 && erasure.remaining_file_count == 0 && call.database().account_exists(&home).await? {
+        let is_emptied = !is_shared && deleted > 0 && erasure.remaining_file_count == 0;
+        if is_emptied && call.database().account_exists(&home).await? {
             erasure.record(&home, call.request(&home, Swept { kept: 0 }).await)?;
         }
         Ok(())

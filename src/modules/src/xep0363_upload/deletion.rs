@@ -1,6 +1,7 @@
-//! Deletes one file. Its link ends at once, and its share of the quota once its bytes have left the storage.
+//! Deletes files. A file's link ends at once, and its share of the quota once its bytes have left the storage.
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
@@ -10,8 +11,11 @@ use vesta_management::coded::{Error, Result};
 use vesta_management::request::{Request, Respond};
 use vesta_xmpp::BareJid;
 
-use super::due;
 use super::records::{self, FileRecord};
+use super::{due, owners};
+
+/// The number of a removed account's files that are deleted at the same time.
+const CONCURRENT_DELETIONS: usize = 32;
 
 /// Ends a file of `entity`, and deletes its bytes from `folder` if this router can. Otherwise the next sweep does.
 pub(super) async fn delete(
@@ -30,6 +34,27 @@ pub(super) async fn delete(
     let are_bytes_deleted = call.delete_file(&path).await;
     if are_bytes_deleted && let Err(error) = call.send_json(entity, FreeQuota { id }).await {
         tracing::debug!(%error, "cannot free a deleted file's quota; the next sweep does");
+    }
+    Ok(())
+}
+
+/// Deletes the bytes of a removed account's files, if this router can. Otherwise the next sweep does. Call it while the
+/// files still have their records.
+///
+/// # Errors
+/// The records cannot be read.
+pub async fn delete_bytes_of(call: &CommandContext, account: &BareJid) -> Result<()> {
+    let mut entities = owners::former_entities(call.database(), account).await?;
+    entities.extend(owners::home_entity(account));
+    let mut paths = Vec::new();
+    for entity in entities {
+        let (own, _) = owners::records_by_owner(call.database(), &entity, account).await?;
+        for record in own.into_iter().filter(|record| record.is_stored) {
+            paths.push([owners::folder(account.domain(), &entity), vec![record.id]].concat());
+        }
+    }
+    for batch in paths.chunks(CONCURRENT_DELETIONS) {
+        join_all(Vec::from_iter(batch.iter().map(|path| call.delete_file(path)))).await;
     }
     Ok(())
 }

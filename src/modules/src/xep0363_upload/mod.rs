@@ -26,6 +26,7 @@ use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_management::request::register_json;
 
+pub use self::deletion::delete_bytes_of;
 use crate::entity::service_address;
 use crate::manifest::{Manifest, SettingsPlace};
 

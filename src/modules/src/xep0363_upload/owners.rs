@@ -21,6 +21,11 @@ pub(super) fn home_entity(account: &BareJid) -> Option<BareJid> {
     service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain())
 }
 
+/// The path segments of an entity's folder in the file storage.
+pub(super) fn folder(host: &str, entity: &BareJid) -> Vec<String> {
+    vec![host.into(), entity.local().unwrap_or_default().into()]
+}
+
 /// The key by which a renamed account finds the entities of its former names.
 fn renamed_owner_key(account: &BareJid) -> String {
     format!("files-of:{account}")

@@ -143,8 +143,8 @@ impl Service for Upload {
         }
     }
 
-    /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their
-    /// content.
+    /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes the
+    /// bytes that `delete_bytes_of` has left.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
         let Some(home) = owners::home_entity(account).filter(|entity| entity.domain() == domain) else { return Ok(()) };

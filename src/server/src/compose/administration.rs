@@ -56,6 +56,7 @@ pub(super) async fn start(
     });
     engines.service_administration.connect(&admin);
     engines.listed_names.connect(&admin);
+    engines.removed_files.connect(&admin);
     engines.bridge_reports.connect(&admin);
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");

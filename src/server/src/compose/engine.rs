@@ -6,6 +6,7 @@ use vesta_admin::access::{ConfiguredAdministrators, ReportRecipients};
 use vesta_admin::bridges::BridgeReports;
 use vesta_admin::domains::deletion::EntityRemover;
 use vesta_admin::listed_names::ListedNames;
+use vesta_admin::removed_files::RemovedFiles;
 use vesta_admin::xep0133::ServiceAdministration;
 use vesta_engine::host::DomainOwner;
 use vesta_engine::module::Module;
@@ -27,6 +28,7 @@ pub struct EngineBuilder {
     pub hub: Arc<PluginHub>,
     pub push: NativePush,
     pub(super) listed_names: Arc<ListedNames>,
+    pub(super) removed_files: Arc<RemovedFiles>,
     started_at: Timestamp,
     has_identity_providers: bool,
 }
@@ -40,6 +42,7 @@ impl EngineBuilder {
             hub: Default::default(),
             push: Default::default(),
             listed_names: Arc::default(),
+            removed_files: Arc::default(),
             started_at: crate::clock::now(),
             has_identity_providers: roles != Roles::ConnectionManager,
         }
@@ -79,11 +82,12 @@ impl EngineBuilder {
             // Insert before the entity capabilities module, which must be last because it hashes the features of all
             // others.
             let before_last = modules.len().saturating_sub(1);
-            let server_modules: [Arc<dyn Module>; 8] = [
+            let server_modules: [Arc<dyn Module>; 9] = [
                 vesta_modules::disabled_modules(&config),
                 admins.clone(),
                 report_recipients.clone(),
                 self.listed_names.clone(),
+                self.removed_files.clone(),
                 self.service_administration.clone(),
                 self.bridge_reports.clone(),
                 Arc::new(EntityRemover),

@@ -135,6 +135,34 @@ async fn deleted_file_leaves_the_disk_before_it_frees_the_quota() {
 }
 
 #[tokio::test]
+async fn removed_accounts_files_leave_the_disk_at_once() {
+    let mut server = SingleServer::start_with(&server_options("modules.registration.enabled = true")).await;
+    let web = listener_address(&mut server.process, "http").await;
+    let ctl = async |line: &str| run_ctl(&server.endpoints, &line.replace('@', &format!("@{DOMAIN}"))).await;
+    let file_count = || count_files(&server.endpoints.admin_data_directory.join("files"));
+    let new_uploader = async || {
+        let mut romeo = new_user(&server.endpoints, "romeo", 1).await;
+        let slot = request_slot(&mut romeo, "a", 200, "a/b").await;
+        assert_eq!(put_file(web, &slot.put_path, &[0; 200]).await, 201);
+        romeo
+    };
+    // This account's file shares its folder with those of the later Romeos.
+    new_uploader().await;
+    ctl("user rename romeo@ roman").await;
+
+    new_uploader().await;
+    ctl("user remove romeo@").await;
+    assert_eq!(file_count(), 1);
+
+    new_uploader().await.send_iq("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
+    assert_eq!(file_count(), 1);
+
+    let report = ctl("user erase roman@").await;
+    assert!(report.contains("1 files") && !report.contains("sweep"), "{report}");
+    assert_eq!(file_count(), 0);
+}
+
+#[tokio::test]
 async fn slots_and_files_expire() {
     let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
     let mut server = SingleServer::start_with(&server_options(settings)).await;
