@@ -55,10 +55,11 @@ impl Destinations {
     }
 
     /// The two servers count as one destination: the token endpoint gets the secret, and the mail server gets the
-    /// access token that it is worth. The port does not count, because TLS verifies the host's name.
+    /// access token that it is worth. The port counts, because another user of the host may listen on it.
     fn add_mail(&mut self, smtp: &Smtp) {
         let token_url = smtp.oauth.token_url.as_deref().unwrap_or_default();
-        let servers = Vec::from_iter(smtp.host.iter().map(|host| format!("{host} {token_url}")));
+        let port = smtp.port.unwrap_or_default();
+        let servers = Vec::from_iter(smtp.host.iter().map(|host| format!("{host} {port} {token_url}")));
         self.add_text("smtp.password", smtp.password.as_ref(), &servers);
         self.add_file("smtp.password_file", smtp.password_file.as_deref(), &servers);
         self.add_file("smtp.oauth.refresh_token_file", smtp.oauth.refresh_token_file.as_deref(), &servers);

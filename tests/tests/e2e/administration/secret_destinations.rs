@@ -22,14 +22,20 @@ const ROWS: [Row; 3] = [
     Row {
         secret: "smtp.password",
         setup: &["smtp.host=mail.invalid", "smtp.from=a@b.invalid", "smtp.username=a", "smtp.oauth.client_id=a"],
-        changes: &["smtp.host=other.invalid", "smtp.oauth.token_url=https://other.invalid/token", "smtp.host="],
-        harmless: &["smtp.port=2525", "smtp.security=tls", "smtp.username=b"],
+        changes: &[
+            "smtp.host=other.invalid",
+            "smtp.oauth.token_url=https://other.invalid/token",
+            "smtp.port=2525",
+            "smtp.host=",
+        ],
+        harmless: &["smtp.security=tls", "smtp.username=b"],
     },
     Row {
         secret: "authentication.ldap.bind_password",
         setup: &["authentication.ldap.urls=ldap://a.invalid\nldap://b.invalid"],
         changes: &[
             "authentication.ldap.urls=ldap://b.invalid\nldap://other.invalid",
+            "authentication.ldap.urls=ldap://b.invalid:1389",
             "authentication.ldap.starttls=false",
             "authentication.ldap.urls=",
         ],
@@ -38,7 +44,11 @@ const ROWS: [Row; 3] = [
     Row {
         secret: "authentication.oidc.client_secret",
         setup: &["authentication.oidc.issuer=https://login.invalid"],
-        changes: &["authentication.oidc.issuer=https://other.invalid", "authentication.oidc.issuer="],
+        changes: &[
+            "authentication.oidc.issuer=https://other.invalid",
+            "authentication.oidc.issuer=https://login.invalid:8443",
+            "authentication.oidc.issuer=",
+        ],
         harmless: &["authentication.oidc.client_id=a"],
     },
 ];
@@ -98,6 +108,16 @@ async fn a_stored_secret_moves_only_if_it_is_entered_again() {
         assert_eq!(update(&api, None, &[row.changes[0], &secret]).await.0, 200, "{}", row.secret);
         api.request_ok("PATCH /settings", json!({ "reset": [key, row.secret] })).await;
     }
+}
+
+#[tokio::test]
+async fn a_refusal_names_the_setting_that_moves_the_secret() {
+    let (_server, api) = start_with_api("").await;
+    let setup = ["smtp.host=mail.invalid", "smtp.from=a@b.invalid", "smtp.username=a", "smtp.password=hush"];
+    assert_eq!(update(&api, None, &setup).await.0, 200);
+    let change = ["smtp.oauth.client_id=a", "smtp.oauth.token_url=https://other.invalid/token"];
+    let (_, problem) = update(&api, None, &change).await;
+    assert!(problem.to_string().contains("smtp.oauth.token_url is refused"), "{problem}");
 }
 
 #[tokio::test]

@@ -150,7 +150,8 @@ async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[C
     domains::check_data_ownership(call, scope, changes).await
 }
 
-/// Finds the change that causes `error`: the one that it names, or else the first without which it does not occur.
+/// Finds the change that causes `error`: the one that it names, or else the first without which the others are
+/// valid, or else the first without which another error occurs.
 async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>], error: Error) -> Error {
     // If the stored settings were already invalid, the cause may concern a domain that the caller must not see.
     if call.caller.grant.domain.is_some() && call.configuration.list_settings(before, None).is_err() {
@@ -162,14 +163,19 @@ async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[
     {
         return refusal(key, error.kind.because(reason.clone()));
     }
+    let mut suspect = None;
     for (index, (key, _)) in changes.iter().enumerate() {
         let others = [&changes[..index], &changes[index + 1..]].concat();
         match check_together(call, before, scope, &others).await {
-            // The error remains without this change, so try the next. Yield first, because a check takes milliseconds
-            // of CPU time and may not have awaited anything.
-            Err(other) if other == error => tokio::task::yield_now().await,
-            _ => return refusal(key, error),
+            Ok(()) => return refusal(key, error),
+            Err(other) if other != error => suspect = suspect.or(Some(key)),
+            Err(_) => {}
         }
+        // A check takes milliseconds of CPU time, and may not have awaited anything.
+        tokio::task::yield_now().await;
     }
-    error
+    match suspect {
+        Some(key) => refusal(key, error),
+        None => error,
+    }
 }
