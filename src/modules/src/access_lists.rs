@@ -65,8 +65,33 @@ impl AddressPolicy for AccessLists {
         !self.0.blocked.iter().any(|entry| entry_matches(entry, address))
     }
 
+    fn version(&self) -> String {
+        format!("{:?}", self.0)
+    }
+
     fn admits_outsider(&self, _host: &str, address: &Jid) -> bool {
         let allowed = &self.0.allowed;
         allowed.is_empty() || allowed.iter().any(|entry| entry_matches(entry, address))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{assert_receives, online_users, send_chat, world};
+
+    #[test]
+    fn listed_addresses_are_blocked_in_both_directions() {
+        let world = world("[access_lists]\nblocked = ['Tybalt@example.com']\nallowed = ['verona.example']");
+        let [romeo, juliet, tybalt] = online_users(&world, ["romeo", "juliet", "tybalt"]);
+        world.add_remote_domain("mantua.example");
+        world.forget_received();
+        for (sender, to) in
+            [(&romeo, "tybalt@example.com"), (&tybalt, "romeo@example.com"), (&romeo, "a@mantua.example")]
+        {
+            send_chat(sender, to);
+            assert_receives(sender, &["policy-violation"]);
+        }
+        send_chat(&romeo, "juliet@example.com");
+        assert_receives(&juliet, &["words"]);
     }
 }

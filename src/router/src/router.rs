@@ -180,6 +180,22 @@ impl Router {
         self.local_leaders(IN_ANY_PHASE).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
+    /// Replaces the stanza-processing engine, and corrects the presence that a change of the address policies affects.
+    pub fn replace_engine(self: &Arc<Self>, engine: Arc<vesta_engine::Engine>) {
+        /// Other routers get the new settings a little later, and until then drop presence that is newly allowed.
+        const REPEAT_AFTER: std::time::Duration = std::time::Duration::from_secs(5);
+
+        let previous = self.swap_engine(engine.clone());
+        let Some(change) = engine.policy_change_since(previous).map(Arc::new) else { return };
+        let router = self.clone();
+        let announce = move || router.active_shard_leaders().iter().for_each(|it| it.submit_policy_change(&change));
+        announce();
+        self.spawn(async move {
+            tokio::time::sleep(REPEAT_AFTER).await;
+            announce();
+        });
+    }
+
     /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after
     /// accounts' stored data has changed without their shard leaders' knowledge.
     pub fn clear_caches(&self) {

@@ -23,6 +23,12 @@ pub trait AddressPolicy: Send + Sync {
     fn admits_outsider(&self, _host: &str, _address: &Jid) -> bool {
         true
     }
+
+    /// A text that changes whenever the policy's decisions change. Vesta then corrects the presence that the host's
+    /// users and their contacts see.
+    fn version(&self) -> String {
+        String::new()
+    }
 }
 
 /// The decision of all address policies on a stanza.
@@ -77,6 +83,12 @@ impl Deployment {
         }
     }
 
+    /// The versions of a host's policies.
+    pub(crate) fn policy_versions(&self, host: &str) -> Vec<String> {
+        let policies = self.hooks_by_host.get(host).into_iter().flat_map(|hooks| &hooks.address_policies);
+        policies.map(|policy| policy.version()).collect()
+    }
+
     /// Decides on a stanza that the account or service entity `own` exchanges with `peer`.
     pub(crate) fn decide_by_policies(
         &self,
@@ -105,7 +117,15 @@ impl Deployment {
             (_, StanzaType::Iq(_), Some(DomainKind::Component)) => PolicyDecision::Allow,
             // A room tells an occupant whom it no longer admits that they are removed.
             (Direction::Inbound, StanzaType::Presence(Unavailable), Some(DomainKind::Service)) => PolicyDecision::Allow,
-            (Direction::Outbound, StanzaType::Presence(Unavailable), _) if peer.is_full() => {
+            // A host sends this only once to a contact whom it no longer admits, when its policy changes.
+            (Direction::Inbound, StanzaType::Presence(Unavailable), Some(DomainKind::Host))
+                if stanza.content.is_empty() =>
+            {
+                PolicyDecision::Allow
+            }
+            (Direction::Outbound, StanzaType::Presence(Unavailable), kind)
+                if peer.is_full() && kind != Some(DomainKind::Host) =>
+            {
                 PolicyDecision::AllowWithoutContent
             }
             (Direction::Outbound, StanzaType::Presence(Unsubscribe | Unsubscribed), _) => {

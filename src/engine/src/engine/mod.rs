@@ -1,6 +1,7 @@
 //! The engine's entry points, one for each kind of account event.
 
 mod administration;
+mod policy_change;
 mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
 pub use self::administration::{AdminCommand, AdminError};
+pub use self::policy_change::PolicyChange;
 use crate::api::account::Account;
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{AccountLimits, Context, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded};

@@ -143,9 +143,9 @@ impl RouterCore {
         self.engine.load()
     }
 
-    /// Replaces the stanza-processing engine. Work that has already begun keeps the old one.
-    pub fn replace_engine(&self, engine: Arc<Engine>) {
-        self.engine.store(engine);
+    /// Installs another stanza-processing engine, and returns the former one. Work that has already begun keeps that.
+    pub(crate) fn swap_engine(&self, engine: Arc<Engine>) -> Arc<Engine> {
+        self.engine.swap(engine)
     }
 
     /// Spawns a task that ends with the router.

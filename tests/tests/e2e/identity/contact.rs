@@ -2,7 +2,7 @@
 //! recipient's account, and the messages that are submitted in a user's name.
 
 use serde_json::json;
-use vesta_client::xmpp::ns;
+use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::DOMAIN;
 
 use super::site::{OTHER_DOMAIN, ROOM, Site, User, assert_shows, body};
@@ -95,4 +95,33 @@ async fn submitted_messages_obey_blocks_and_the_lists_of_both_hosts() {
 
     let shown = ["allowed broadcast", "allowed back end"];
     assert_shows(&sam.archive("").await, &shown, &["refused broadcast", "refused back end"]);
+}
+
+/// Waits until the user has got presence from `contact`, which is unavailable or not.
+async fn wait_for_presence(user: &mut User, contact: &str, is_unavailable: bool) {
+    let is_expected = |stanza: &Element| {
+        stanza.name() == "presence"
+            && stanza.attribute("from").is_some_and(|from| from.starts_with(contact))
+            && stanza.attribute("type") == is_unavailable.then_some("unavailable")
+    };
+    user.receive_until(is_expected).await;
+}
+
+#[tokio::test]
+async fn contacts_go_offline_for_each_other_while_a_domain_is_isolated() {
+    let site = Site::start().await;
+    let mut ann = site.register("ann").await;
+    let mut sam = site.register(&format!("sam@{OTHER_DOMAIN}")).await;
+    for kind in ["subscribe", "subscribed"] {
+        ann.send(&format!("<presence type='{kind}' to='{}'/>", sam.jid)).await;
+        sam.send(&format!("<presence type='{kind}' to='{}'/>", ann.jid)).await;
+    }
+    ann.news().await;
+    sam.news().await;
+
+    for (command, is_unavailable) in [("isolate", true), ("unisolate", false)] {
+        site.ctl(&format!("domain {command} {OTHER_DOMAIN}")).await;
+        wait_for_presence(&mut ann, &sam.jid, is_unavailable).await;
+        wait_for_presence(&mut sam, &ann.jid, is_unavailable).await;
+    }
 }

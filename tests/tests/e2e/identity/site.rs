@@ -148,7 +148,7 @@ pub struct User {
 }
 
 impl User {
-    async fn receive_until(&mut self, is_last: impl Fn(&Element) -> bool) {
+    pub async fn receive_until(&mut self, is_last: impl Fn(&Element) -> bool) {
         loop {
             let element = self.client.receive_element().await;
             self.received_count += u32::from(element.namespace() == ns::CLIENT);

@@ -217,7 +217,7 @@ pub(crate) fn group_subscriptions(context: &Context<'_>) -> Vec<Jid> {
 
 /// Loads the roster and the shared roster groups. When the last session has ended, the engine drops the groups again
 /// after the event.
-async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
+pub(super) async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.roster(context.ports).await?;
     context.account.groups = Some(groups::get_or_load(context).await?);
     Ok(())

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `broadcast` | presence without `to`: to the contacts and the account's other resources (§4.2, §4.4, §4.5) |
 //! | `filtered` | presence after a change of the account's filters |
+//! | `policy_change` | presence after a change of the host's address policies |
 //! | `pending` | the subscription requests that come with initial presence |
 //! | `probe` | presence probes (§4.3) |
 //! | `priority` | `<priority/>` (§4.7.2.3) |
@@ -11,6 +12,7 @@
 pub(crate) mod broadcast;
 mod filtered;
 pub(crate) mod pending;
+pub(crate) mod policy_change;
 mod priority;
 mod probe;
 #[cfg(test)]

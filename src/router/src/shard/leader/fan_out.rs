@@ -14,6 +14,7 @@
 use std::sync::Arc;
 
 use smallvec::{SmallVec, smallvec};
+use vesta_engine::engine::PolicyChange;
 use vesta_engine::feed::direct_previous_id;
 use vesta_engine::hooks::Activity;
 use vesta_engine::{Account, Session, SessionKey, StoreError, relayed};
@@ -119,6 +120,16 @@ impl ShardLeader {
                 state.connected_accounts().filter(|it| it.domain() == domain.domain() && !except.contains(it.as_str()));
             accounts.cloned().map(Jid::from).collect()
         })
+    }
+
+    /// Adds a change of the address policies to the event queue of each connected account that it concerns.
+    pub fn submit_policy_change(self: &Arc<Self>, change: &Arc<PolicyChange>) {
+        let accounts: Vec<_> = self
+            .state
+            .read(|state| state.connected_accounts().filter(|it| change.concerns(it.domain())).cloned().collect());
+        for account in accounts {
+            self.submit_or_refuse(&account, AccountEvent::PolicyChanged(change.clone()));
+        }
     }
 
     /// Adds a request, such as a login's presence probe, to the event queue of each recipient's account.

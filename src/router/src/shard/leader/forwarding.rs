@@ -46,8 +46,8 @@ impl ShardLeader {
             | AccountEvent::CatchUp(_)
             | AccountEvent::Failover(_)
             | AccountEvent::LostSessionAnnounced { .. } => {}
-            // Watchers are notified on a best-effort basis.
-            AccountEvent::FeedWatched { .. } => {}
+            // Watchers are notified, and presence is corrected, on a best-effort basis.
+            AccountEvent::FeedWatched { .. } | AccountEvent::PolicyChanged(_) => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.
             AccountEvent::FlushOffline | AccountEvent::Timer(_) => {}
             AccountEvent::AdmitLogin { manager, request, .. }

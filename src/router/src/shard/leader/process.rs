@@ -111,6 +111,9 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 engine.handle_unresponsive_client(account, &session, &ShardPorts::new(leader)).await;
             }
         }
+        AccountEvent::PolicyChanged(change) => {
+            engine.apply_policy_change(account, &change, &ShardPorts::new(leader)).await
+        }
         AccountEvent::Timer(id) => engine.handle_timer(account, id, &ShardPorts::new(leader)).await,
         AccountEvent::Failover(event) => process_failover(leader, account, event).await,
         AccountEvent::FlushOffline => {

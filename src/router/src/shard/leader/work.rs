@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
-use vesta_engine::engine::AdminCommand;
+use vesta_engine::engine::{AdminCommand, PolicyChange};
 use vesta_engine::{Session, SessionKey};
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, RequestId, ResumptionParameters};
@@ -73,6 +73,8 @@ pub enum AccountEvent {
     LostSessionAnnounced { session: Arc<Session>, manager: Arc<ManagerHandle> },
     /// The session with this number is behind, and its catch-up can continue.
     CatchUp(u64),
+    /// The address policies of the account's host have changed.
+    PolicyChanged(Arc<PolicyChange>),
     /// A flush of offline messages can continue.
     FlushOffline,
     /// A session's stream has ended at its manager, or its manager is lost.
@@ -112,6 +114,7 @@ impl AccountEvent {
             }
             AccountEvent::FeedWatched { .. }
             | AccountEvent::Unresponsive(_)
+            | AccountEvent::PolicyChanged(_)
             | AccountEvent::AdmitLogin { .. }
             | AccountEvent::Bind { .. }
             | AccountEvent::Administer { .. }
