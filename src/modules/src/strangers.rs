@@ -229,3 +229,29 @@ impl Hook<Contact> for StrangerFilter {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::transcript::{assert_receives, online_users, send_chat, world};
+
+    #[test]
+    fn stranger_is_refused_until_the_user_messages_them() {
+        let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
+        world.befriend("juliet@example.com", "nurse@example.com");
+        let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
+        let allowed = world.connect_available("friar@example.net/pc");
+        for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
+            send_chat(&romeo, to);
+            assert_receives(&romeo, &["policy-violation"]);
+        }
+        romeo.sends("<message type='groupchat' to='juliet@example.com/pc'><body>words</body></message>");
+        assert_receives(&romeo, &["policy-violation"]);
+        send_chat(&nurse, "juliet@example.com");
+        send_chat(&allowed, "juliet@example.com");
+        romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
+        assert_receives(&juliet, &["nurse@", "friar@", "subscribe"]);
+        send_chat(&juliet, "romeo@example.com");
+        send_chat(&romeo, "juliet@example.com");
+        assert_receives(&juliet, &["from='romeo@ words"]);
+    }
+}

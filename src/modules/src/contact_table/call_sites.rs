@@ -57,13 +57,15 @@ const CALL_SITES: &[(&str, usize, Coverage)] = &[
         "private message to an occupant",
         "private message to a subscriber",
         "request to an occupant",
+        "request for voice",
     ])),
     ("xep0045_muc/service/loading.rs", 1, Other("repeats a room's stanzas after a leader change")),
-    ("xep0060_pubsub/notifications.rs", 3, Rows(&[
+    ("xep0060_pubsub/notifications.rs", 4, Rows(&[
         "event of a node",
         "stored event of a node",
         "last item of a node",
         "request to subscribe to a node",
+        "request to subscribe to a personal node",
     ])),
     ("xep0060_pubsub/service.rs", 2, Other("passes a request on to a node")),
     ("xep0060_pubsub/subscriptions.rs", 1, Rows(&[

@@ -178,6 +178,11 @@ fn post_while_target_is_unavailable(scene: &Scene) {
     scene.computer().sends("<presence/>");
 }
 
+fn request_voice(scene: &Scene) {
+    let form = form_xml("", &format!("FORM_TYPE={} muc#role=participant", ns::MUC_REQUEST_FORM));
+    send_message(&scene.actor(), "normal", &targets_room(scene), &form);
+}
+
 fn write_privately(scene: &Scene) {
     send_message(&scene.actor(), "chat", &format!("{}/A", targets_room(scene)), &body());
 }
@@ -230,6 +235,12 @@ fn paths_through_rooms() -> Vec<Path> {
         .by_the_targets_choice()
         .under_a_nickname()
         .except(&[SharedList, BlockedUser], "the room's own host decides who takes part"),
+        Path { marker: "muc#request", ..Path::new("request for voice", request_voice) }
+            .after(|scene| {
+                create_room(&scene.computer(), &targets_room(scene), "A", "muc#roomconfig_moderatedroom=1");
+                join(&scene.actor(), &targets_room(scene), "M");
+            })
+            .except(&[Strangers, NewAccount], "the target moderates the room, and can remove the actor"),
         Path::new("private message to an occupant", write_privately)
             .after(meet_in_targets_room)
             .except(&[Strangers], "the target has joined"),
@@ -282,6 +293,7 @@ fn paths_through_nodes() -> Vec<Path> {
         set_as_owner(scene, &pubsub_at(ACTOR_HOST), "affiliation", "owner");
         subscribe_to_node(&scene.accomplice(), &pubsub_at(ACTOR_HOST), ACCOMPLICE);
     };
+    let ask_for_personal_node = |scene: &Scene| subscribe_to_node(&scene.actor(), &scene.target, ACTOR);
     let ask_to_subscribe = |scene: &Scene| subscribe_to_node(&scene.actor(), &pubsub_at(scene.target_host), ACTOR);
     vec![
         Path::new("subscription to a node", |scene| {
@@ -313,7 +325,9 @@ fn paths_through_nodes() -> Vec<Path> {
         .except(&[SharedList], "the list keeps a user from publishing, and the item is older"),
         Path { marker: ACTOR, ..Path::new("request to subscribe to a node", ask_to_subscribe) }
             .after(|scene| create_node(&scene.computer(), &pubsub_at(scene.target_host), "access_model=authorize"))
-            .except(&[Strangers, NewAccount], "the target has asked for such requests, which carry no text"),
+            .except(&[NewAccount], "the actor's shard does not know a node's owners, who have asked for such requests"),
+        Path { marker: ACTOR, ..Path::new("request to subscribe to a personal node", ask_for_personal_node) }
+            .after(|scene| create_node(&scene.computer(), "", "access_model=authorize")),
         Path::new("personal event", |scene| {
             send_iq(&scene.actor(), "set", "", &publish_xml(NODE, "1", &payload(), ""))
         })

@@ -5,6 +5,7 @@ use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
+use crate::entity::payload_of;
 use crate::named_users::named_users;
 use crate::strangers::has_directed_presence;
 
@@ -52,6 +53,8 @@ fn counted_recipient(context: &Context<'_>, stanza: &Envelope, to: &Jid) -> Opti
             let joins_remote_room = kind != Some(DomainKind::Host) && is_join(stanza);
             !may_be_in_room && !joins_remote_room
         }
+        // The owner of a personal node may be asked to approve the subscription.
+        StanzaType::Iq(_) if is_node_subscription(stanza) => !is_at_service,
         // A server refuses a groupchat message to a user's bare JID, and itself answers an IQ to it.
         StanzaType::Message(MessageType::Groupchat) | StanzaType::Iq(_) => to.is_full(),
         StanzaType::Message(_) => to.is_full() || !is_at_service,
@@ -65,4 +68,8 @@ fn counted_recipient(context: &Context<'_>, stanza: &Envelope, to: &Jid) -> Opti
 fn is_join(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Presence(PresenceType::Available)
         && stanza.to_element().is_ok_and(|presence| presence.child(ns::MUC, "x").is_some())
+}
+
+fn is_node_subscription(stanza: &Envelope) -> bool {
+    payload_of(stanza).is_some_and(|payload| payload.child(ns::PUBSUB, "subscribe").is_some())
 }

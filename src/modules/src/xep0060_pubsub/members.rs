@@ -31,7 +31,12 @@ pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
 
 impl Transaction<'_> {
     /// §8.6: asks the owners to approve a subscription.
-    pub(super) fn request_approval(&mut self, name: &str, subscriber: &Jid) -> Result<(), Refusal> {
+    pub(super) async fn request_approval(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+        subscriber: &Jid,
+    ) -> Result<(), Refusal> {
         let form = Form {
             title: Some("Subscription request".into()),
             ..Form::of_type(FormKind::Form, AUTHORIZATION_FORM_TYPE)
@@ -39,7 +44,7 @@ impl Transaction<'_> {
         .with(field("pubsub#node", FieldKind::TextSingle, "Node", Some(name)))
         .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", Some(subscriber.as_str())))
         .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", Some("false")));
-        let owners = self.owners(name)?;
+        let owners = self.owners_reachable_by(context, name, subscriber).await?;
         self.queue_notification(name, MessageType::Normal, &[form.to_element()], owners);
         Ok(())
     }
@@ -112,7 +117,7 @@ impl Transaction<'_> {
             self.change_member(name, jid, |member| member.subscriptions.retain(|it| it.jid != *jid))?;
         }
         let state = if is_subscribed { "subscribed" } else { "none" };
-        self.announce_subscription(name, jid, state, vec![jid.clone()])?;
+        self.announce_subscription(context, owner, name, jid, state, vec![jid.clone()]).await?;
         if is_subscribed { self.send_last_item(context, name, jid).await } else { Ok(()) }
     }
 

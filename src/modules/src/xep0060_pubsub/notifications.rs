@@ -176,16 +176,35 @@ impl Transaction<'_> {
         Ok(owners.cloned().map(Jid::from).collect())
     }
 
+    /// The node's owners whom `actor` may contact. A subscriber's address is a text of the subscriber's choice.
+    pub(super) async fn owners_reachable_by(
+        &self,
+        context: &Context<'_>,
+        name: &str,
+        actor: &Jid,
+    ) -> Result<Vec<Jid>, Refusal> {
+        let mut reachable = Vec::new();
+        for owner in self.owners(name)? {
+            if let Some(permit) = context.may_contact(actor, &owner.to_bare()).await? {
+                reachable.push(permit.user().clone().into());
+            }
+        }
+        Ok(reachable)
+    }
+
     /// Notifies `to` of a subscription's new state (§8.8.4), and the owners too if the node has `notify_sub`.
-    pub(super) fn announce_subscription(
+    /// `actor` has made the change.
+    pub(super) async fn announce_subscription(
         &mut self,
+        context: &Context<'_>,
+        actor: &Jid,
         name: &str,
         jid: &Jid,
         state: &str,
         mut to: Vec<Jid>,
     ) -> Result<(), Refusal> {
         if self.node(name)?.options.is_enabled("notify_sub") {
-            to.extend(self.owners(name)?);
+            to.extend(self.owners_reachable_by(context, name, actor).await?);
         }
         if !to.is_empty() {
             let change = Element::new(ns::PUBSUB_EVENT, "subscription").with("node", name).with("jid", jid.as_str());

@@ -119,10 +119,10 @@ impl Transaction<'_> {
         let permit = self.permit_to_contact(context, request.from, &jid).await?;
         self.add_subscription(context, name, &permit, subscription)?;
         if becomes_active {
-            self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
+            self.announce_subscription(context, request.from, name, &jid, "subscribed", Vec::new()).await?;
         }
         if is_pending {
-            self.request_approval(name, &jid)?
+            self.request_approval(context, name, &jid).await?
         } else {
             self.send_last_item(context, name, &jid).await?
         }
@@ -198,7 +198,7 @@ impl Transaction<'_> {
         }
     }
 
-    pub(super) fn unsubscribe(
+    pub(super) async fn unsubscribe(
         &mut self,
         context: &Context<'_>,
         request: &Request<'_>,
@@ -206,7 +206,7 @@ impl Transaction<'_> {
         let name = request.node()?;
         let jid = self.subscription_for_request(context, request)?.jid;
         self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
-        self.announce_subscription(name, &jid, "none", Vec::new())?;
+        self.announce_subscription(context, request.from, name, &jid, "none", Vec::new()).await?;
         Ok(wrap_in_pubsub(
             Element::new(ns::PUBSUB, "subscription")
                 .with("node", name)

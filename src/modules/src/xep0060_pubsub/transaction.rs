@@ -193,7 +193,7 @@ impl<'p> Transaction<'p> {
             (USER, "retract", SET) => self.retract(context, request).await,
             (USER, "items", GET) => self.retrieve_items(context, request).await,
             (USER, "subscribe", SET) => self.subscribe(context, request).await,
-            (USER, "unsubscribe", SET) => self.unsubscribe(context, request),
+            (USER, "unsubscribe", SET) => self.unsubscribe(context, request).await,
             (USER, "options", _) => self.subscription_options(context, request, is_set),
             (USER, "default", GET) => Ok(super::subscriptions::default_options()),
             (USER, "subscriptions" | "affiliations", GET) => Ok(self.own_memberships(context, request)),

@@ -47,31 +47,46 @@ pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envel
     Decision::Pass(filtered)
 }
 
-/// Lets the user behind `nick` filter a private message, or a request such as a call, by its real sender. `effects`
-/// relay that stanza. A blocked stanza is dropped silently, because an error would tell the sender who is behind the
-/// nickname.
-pub(super) async fn guard_recipient(
+/// Lets each user filter, by its real sender, what the room sends them because of `stanza`: a private message, a call,
+/// or a request for voice or membership. `nick` is the occupant to whom `stanza` is addressed. A blocked stanza is
+/// dropped silently, because an error would tell the sender who is behind the nickname.
+pub(super) async fn guard_recipients(
     context: &Context<'_>,
     room: &Room,
-    nick: &str,
+    nick: Option<&str>,
     stanza: &Envelope,
     mut effects: Effects,
 ) -> Result<Effects, StoreError> {
-    if !relayed::can_name_sender(stanza.kind) {
-        return Ok(effects);
-    }
-    let recipient = room.participant_by_nick(nick).map(|it| it.jid.clone());
-    let (Some(sender), Some(recipient)) = (&stanza.from, recipient) else { return Ok(effects) };
-
+    let Some(sender) = &stanza.from else { return Ok(effects) };
     // Only the recipient's shard knows the privacy lists that the sessions have made active.
-    if context.routes.is_host(recipient.domain()) && context.all_routers_support(ClusterFeature::RelayedSenders) {
-        for outgoing in &mut effects.outgoing_stanzas {
-            relayed::name_sender(Arc::make_mut(&mut outgoing.stanza), sender);
-        }
+    let can_name_sender = context.all_routers_support(ClusterFeature::RelayedSenders);
+    if can_name_sender {
+        let outgoing = std::mem::take(&mut effects.outgoing_stanzas);
+        effects.outgoing_stanzas = outgoing.into_iter().flat_map(|it| with_named_sender(context, it, sender)).collect();
+    }
+
+    let Some(recipient) = nick.and_then(|nick| room.participant_by_nick(nick)).map(|it| it.jid.clone()) else {
+        return Ok(effects);
+    };
+    let is_checked_by_recipient = can_name_sender && context.routes.is_host(recipient.domain());
+    if is_checked_by_recipient || !relayed::can_name_sender(stanza.kind) {
         return Ok(effects);
     }
     let is_accepted = context.would_receive(&recipient, stanza).await?;
     Ok(if is_accepted { effects } else { Effects::default() })
+}
+
+/// Splits a stanza into a copy that names its sender, for local users, and a plain one for all others.
+fn with_named_sender(context: &Context<'_>, outgoing: Outgoing, sender: &Jid) -> Vec<Outgoing> {
+    if !relayed::can_name_sender(outgoing.stanza.kind) {
+        return vec![outgoing];
+    }
+    let Outgoing { stanza, to } = outgoing;
+    let (local, others) = to.into_iter().partition(|it| it.local().is_some() && context.routes.is_host(it.domain()));
+    let mut named = Envelope::clone(&stanza);
+    relayed::name_sender(&mut named, sender);
+    let copies = [Outgoing { stanza: named.into(), to: local }, Outgoing { stanza, to: others }];
+    copies.into_iter().filter(|it| !it.to.is_empty()).collect()
 }
 
 /// Relays a request or a response from one occupant to another. A response whose id matches no session of the

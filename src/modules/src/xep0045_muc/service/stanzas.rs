@@ -85,12 +85,12 @@ impl MucService {
             // A result or an error that is addressed to the room itself is ignored.
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
-        // The occupant to whom a private message or an IQ is relayed may block the sender.
-        if !is_presence && let Some(nick) = nick {
+        // Those whom the room contacts because of this stanza may block its sender.
+        if !is_presence {
             handled = match handled {
-                Ok(effects) => {
-                    Box::pin(relay::guard_recipient(context, &room, &nick, stanza, effects)).await.map_err(Into::into)
-                }
+                Ok(effects) => Box::pin(relay::guard_recipients(context, &room, nick.as_deref(), stanza, effects))
+                    .await
+                    .map_err(Into::into),
                 Err(error) => Err(error),
             };
         }
