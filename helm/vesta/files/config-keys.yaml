@@ -421,6 +421,8 @@ modules.invitations.administrators: text
 modules.invitations.enabled: boolean
 modules.invitations.open_max: number
 modules.invitations.valid_days: number
+modules.isolation: table
+modules.isolation.enabled: boolean
 modules.last_activity: table
 modules.last_activity.enabled: boolean
 modules.last_activity.status_bytes_max: text

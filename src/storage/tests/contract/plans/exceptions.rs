@@ -90,6 +90,7 @@ const fn scan(table: &'static str, sql: &'static str, reason: &'static str) -> A
 
 pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("account_data", "LIKE '%@shared-state.%'", "only the few shared values have this key"),
+    scan("account_ids", "MAX(o.succeeded_at)", "an import reads the names of removed accounts once, page by page"),
     scan("audit_log", "SET input = replace(input", "hides a secret once, when encryption is turned on"),
     scan(
         "account_data",

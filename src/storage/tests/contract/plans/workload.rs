@@ -192,6 +192,8 @@ async fn import_account(store: &SqlStore) -> Outcome {
         import::Row::ExportedId(AccountId::from_number(1)),
         import::Row::Credentials(credentials(&[Hash::Sha256], 1)),
         import::Row::Seen(NOW),
+        import::Row::Tenure(vesta_engine::tenure::Tenure(NOW)),
+        import::Row::Locked,
         import::Row::Change(Change::Log(entry(1, PEER))),
     ];
     let mut writer = store.import_writer("source".into(), NOW).await?;
