@@ -77,7 +77,7 @@ async fn check_history(policy: Policy) {
 async fn retractions_beyond_a_cursor_stay_visible() {
     const COUNT: usize = 230;
     let site = Site::start("").await;
-    let [mut ann, mut ben] = online_users(&site.server.endpoints, ["ann", "ben"]).await;
+    let [ann, mut ben] = online_users(&site.server.endpoints, ["ann", "ben"]).await;
     let to = ben.bare_jid.clone();
     for number in 0..COUNT {
         ann.send(format!("<message to='{to}' type='chat' id='m{number}'><body>.</body></message>"));
