@@ -21,8 +21,8 @@ const BATCH_SIZE: u64 = 256;
 /// The longest time between the arrivals of a message's two copies.
 const COPY_DELAY_MS_MAX: u64 = 60_000;
 
-/// The tenure that starts with the account's last rename, which was no later than `latest`. `None` if nothing shows that
-/// the account was renamed.
+/// The tenure that starts with the account's last rename, which was no later than `latest`. `None` if nothing shows
+/// that the account was renamed.
 pub(super) async fn derive_tenure(
     reader: &Reader,
     name: &BareJid,
@@ -34,8 +34,8 @@ pub(super) async fn derive_tenure(
     {
         return Ok(Some(Tenure(time.min(latest))));
     }
-    // The audit entry has expired, or is not written yet. An account was also renamed if it has former names, or is older
-    // than a removed owner of its name.
+    // The audit entry has expired, or is not written yet. An account was also renamed if it has former names, or is
+    // older than a removed owner of its name.
     let sql = "SELECT 1 FROM account_data WHERE account = $1 AND key = 'former-names' \
                UNION ALL SELECT 1 FROM account_ids WHERE name = $1 AND account IS NULL AND since > $2 LIMIT 1";
     let evidence = reader.fetch_optional_row(sql, &[Value::Jid(name), Value::from_u64(created_at.0)]).await?;
