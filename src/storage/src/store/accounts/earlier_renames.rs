@@ -12,6 +12,7 @@ use vesta_engine::{StoreError, Timestamp, audit};
 use vesta_xmpp::{BareJid, Element};
 
 use crate::database::Value;
+use crate::database::bind_by_name;
 use crate::database::reads::Reader;
 use crate::statements::message_store::peer;
 use crate::store::SqlStore;
@@ -161,17 +162,19 @@ impl SqlStore {
         after: StoredId,
         end: StoredId,
     ) -> Result<Vec<Message>, StoreError> {
-        let sql = "SELECT id, stanza FROM log_entries WHERE owner = $1 AND peer_hash = $2 AND id > $3 AND id <= $4 \
-                   AND (peer = $5 OR (peer >= $5 || '/' AND peer < $5 || '0')) ORDER BY id LIMIT $6";
+        let sql = "SELECT id, stanza FROM log_entries \
+                   WHERE owner = $store AND peer_hash = $peer_hash AND id > $after AND id <= $end \
+                   AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) ORDER BY id LIMIT $limit";
         let values = [
-            Value::from_u64(conversation.store),
-            Value::Integer(peer::hash(conversation.peer)),
-            Value::from_u64(after.0),
-            Value::from_u64(end.0),
-            Value::Jid(conversation.peer),
-            Value::from_u64(BATCH_SIZE),
+            ("store", Value::from_u64(conversation.store)),
+            ("peer_hash", Value::Integer(peer::hash(conversation.peer))),
+            ("after", Value::from_u64(after.0)),
+            ("end", Value::from_u64(end.0)),
+            ("peer", Value::Jid(conversation.peer)),
+            ("limit", Value::from_u64(BATCH_SIZE)),
         ];
-        let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+        let statement = bind_by_name(sql, &values)?;
+        let rows = self.reader.fetch_archive_rows(statement.sql, &statement.values).await?;
         rows.iter().map(|row| Ok(Message { id: StoredId(row.get_u64("id")?), stanza: row.get("stanza")? })).collect()
     }
 }
