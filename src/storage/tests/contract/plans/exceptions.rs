@@ -98,6 +98,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
         "only accounts with a timed lock have the key, until it ends",
     ),
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
+    scan("account_data", "WHERE key = 'lock-until' AND account IN", "only accounts with a timed lock have the key"),
     scan("account_data", "d WHERE key = $2 AND substr(account", "the key names one user, group or device"),
     scan("account_data", "SELECT key AS term", "each key names one member"),
     scan("account_data", "SELECT domain = $1 AND created_at < $2", "a released method that only extensions call"),
