@@ -186,7 +186,7 @@ impl Server for ModulePort {
             outcome
         };
         if let Err(error) = deleting.await {
-            tracing::warn!(%error, "cannot delete an erased account's files; the next sweep retries");
+            tracing::warn!(%error, "cannot delete a removed account's files; the next sweep retries");
         }
         deleted
     }

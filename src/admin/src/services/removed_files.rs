@@ -51,7 +51,7 @@ impl Hook<AccountRemoved> for RemovedFiles {
         match tokio::time::timeout(TIME_LIMIT, delete_bytes_of(&call, account)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
-                tracing::warn!(%account, %error, "cannot list a removed account's files; the next sweep deletes them")
+                tracing::warn!(%account, %error, "cannot finish deleting a removed account's files; the next sweep deletes them")
             }
             Err(_) => {
                 tracing::debug!(%account, "the file storage is slow; the next sweep deletes a removed account's other files")

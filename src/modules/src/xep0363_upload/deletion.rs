@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
-use vesta_engine::shard_request::upload::Delete;
+use vesta_engine::shard_request::upload::{Delete, Purge, Swept};
 use vesta_management::CommandContext;
 use vesta_management::coded::{Error, Result};
 use vesta_management::request::{Request, Respond};
@@ -42,21 +42,35 @@ pub(super) async fn delete(
 /// files still have their records.
 ///
 /// # Errors
-/// The records cannot be read.
+/// The records cannot be read or removed.
 pub async fn delete_bytes_of(call: &CommandContext, account: &BareJid) -> Result<()> {
     let mut entities = owners::former_entities(call.database(), account).await?;
     entities.extend(owners::home_entity(account));
-    let mut paths = Vec::new();
     for entity in entities {
-        let (own, _) = owners::records_by_owner(call.database(), &entity, account).await?;
-        for record in own.into_iter().filter(|record| record.is_stored) {
-            paths.push([owners::folder(account.domain(), &entity), vec![record.id]].concat());
+        let folder = owners::folder(account.domain(), &entity);
+        let (own, others) = owners::records_by_owner(call.database(), &entity, account).await?;
+        // An upload in progress can still add bytes.
+        let is_whole_folder = others.is_empty() && !own.is_empty() && own.iter().all(|record| record.is_stored);
+        if !is_whole_folder {
+            delete_stored_files(call, &folder, &own).await;
+            continue;
+        }
+        // The entity's name is a hash of the account's address, and the entity would stay until its folder is swept.
+        let deleted_count = call.delete_files(&folder).await;
+        if deleted_count >= own.len() {
+            call.request(&entity, Purge { account: Some(account.clone()) }).await?;
+            call.request(&entity, Swept { kept: 0 }).await?;
         }
     }
+    Ok(())
+}
+
+async fn delete_stored_files(call: &CommandContext, folder: &[String], records: &[FileRecord]) {
+    let stored = records.iter().filter(|record| record.is_stored);
+    let paths = Vec::from_iter(stored.map(|record| [folder, std::slice::from_ref(&record.id)].concat()));
     for batch in paths.chunks(CONCURRENT_DELETIONS) {
         join_all(Vec::from_iter(batch.iter().map(|path| call.delete_file(path)))).await;
     }
-    Ok(())
 }
 
 /// Answers `Delete`: ends a file of the current entity, which makes its folder due for a sweep.
