@@ -103,6 +103,7 @@ impl EstablishedConnection {
             StreamEnd::Failed(CloseCause { reason, error }) => {
                 self.handle.end(*reason);
                 // A client that should resume gets no stream error. Its connection is made to look broken instead.
+                // WebSocket and BOSH carry only whole elements, so they cannot end with an unfinished tag.
                 let is_plain_xml_stream = matches!(self.transport, Transport::Tcp(_) | Transport::Tls(_));
                 if session.is_resumption_expected() && is_plain_xml_stream {
                     final_bytes.extend_from_slice(close::UNFINISHED_TAG);

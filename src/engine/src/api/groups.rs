@@ -80,7 +80,8 @@ static EMPTY_VIEW: GroupView = GroupView { shown: Vec::new(), viewers: Vec::new(
 
 impl GroupView {
     /// The account's roster shows the groups in `shown`. The members of `viewers` see the account, and so do all
-    /// accounts of `viewer_domain`.
+    /// accounts of `viewer_domain`. An account is seen only through a group that it is also shown, so a view without
+    /// `shown` has no viewers.
     pub fn new(shown: Vec<Arc<Group>>, viewers: Vec<Arc<Group>>, viewer_domain: Option<String>) -> Self {
         let mut parts = Vec::from_iter(shown.iter().map(|group| group.version.as_bytes()));
         parts.push(viewer_domain.as_deref().unwrap_or("-").as_bytes());
@@ -88,7 +89,7 @@ impl GroupView {
         Self { version: digest128(&parts) as u64, shown, viewers, viewer_domain }
     }
 
-    /// Whether the account's roster shows no group.
+    /// Whether the account's roster shows no group, in which case nobody sees the account in a group either.
     pub(crate) fn is_empty(&self) -> bool {
         self.shown.is_empty()
     }
@@ -123,7 +124,8 @@ impl GroupView {
         audience
     }
 
-    /// The viewers who are in one of the view's groups. That is all of them, unless the whole domain sees the account.
+    /// The viewers that can be listed without reading the domain's accounts. If the whole domain sees the account, they
+    /// include the domain's members of the shown groups.
     pub(crate) fn listed_viewers(&self, account: &BareJid) -> Vec<Jid> {
         if !self.is_public() {
             return other_members(self.viewers.iter(), account);
@@ -239,7 +241,8 @@ pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, Sto
     if let Some(cached) = context.account.groups.as_ref() {
         // A source that answers from memory is asked at each use. The exception is an outage of the database, because
         // presence must not wait for the database to return.
-        let should_ask_source = is_source_in_memory && !context.store().is_away();
+        let is_database_down = context.store().is_away();
+        let should_ask_source = is_source_in_memory && !is_database_down;
         if !should_ask_source {
             return Ok(cached.clone());
         }

@@ -17,6 +17,7 @@ const DEFAULT_TRACE_DURATION: Duration = Duration::from_secs(600);
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
 pub(super) fn register(registry: &mut Registry) {
+    // A trace shows no text, so a lesser role may start one for an account that gets the reports of a rule.
     registry
         .define(
             "stanzas.trace",

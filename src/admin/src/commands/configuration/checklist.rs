@@ -39,6 +39,7 @@ enum Step {
     Upload,
     Federation,
     Backup,
+    /// The public web address, which links in emails and to uploaded files need.
     Address,
     Mail,
     Passwords,
@@ -71,6 +72,15 @@ struct Item {
     time: Option<Time>,
 }
 
+fn has_public_web_address(call: &Call, host: &str, offers_uploads: bool) -> bool {
+    if let Some(account_pages_url) = call.configuration.account_policy(host).url {
+        return !is_loopback_url(&account_pages_url);
+    }
+    // The account pages have no URL. If they are off, only uploads need an address, and they are offered only with one.
+    let needs_url = call.configuration.account_pages().is_enabled;
+    offers_uploads && !needs_url
+}
+
 async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     let host = host_to_check(&call);
     let deployment = call.deployment(&host)?;
@@ -81,12 +91,9 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     let is_file_store_failing =
         deployment.offers_uploads && call.nodes.reports().iter().any(|(_, report)| report.file_store_problem.is_some());
     let upload = if is_file_store_failing { State::Attention } else { done_if(deployment.offers_uploads) };
-    let pages = call.configuration.account_pages();
-    let has_address = match call.configuration.account_policy(&host).url {
-        Some(url) => !is_loopback_url(&url),
-        None => deployment.offers_uploads && !pages.is_enabled,
-    };
+    let has_address = has_public_web_address(&call, &host, deployment.offers_uploads);
     let address = if has_domain { done_if(has_address) } else { State::Blocked };
+    let pages = call.configuration.account_pages();
     let passwords = done_if(has_long_passwords(&call, &host));
     let steps = [
         (Step::Domain, done_if(has_domain)),

@@ -78,8 +78,8 @@ fn redirect_page(next: &str, headers: &HeaderMap) -> Result<Html<String>> {
 
 /// The role that the user's groups at the provider give. `None` if they give none, or are unknown.
 fn grant_from_groups(admin: &Admin, domain: &str, user: &User) -> Option<Grant> {
-    let role_name = user.role.clone().unwrap_or_default()?;
-    let role = serde_json::from_value(role_name.into()).ok()?;
+    let Ok(Some(role_name)) = &user.role else { return None };
+    let role = serde_json::from_value((*role_name).into()).ok()?;
     Some(Grant { role, domain: admin.role_scope(domain).map(Into::into) })
 }
 
@@ -99,15 +99,13 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let account = &user.identity.account;
     let engine = admin.router.engine().clone();
     let group_grant = grant_from_groups(admin, domain, user);
-    let stored_role = admin.store.sso_role(account).await?;
+    let previous_sso_role = admin.store.sso_role(account).await?;
     let no_role = || no_role_error(user);
-    // If the user's groups are unknown, a stored role from them is revoked too. The groups stay unknown at every later
-    // login, so a removal from the group would otherwise never take effect.
     if let Err(cause) = &user.role {
         tracing::warn!(%account, cause, "the user's groups are unknown, so they give no role in the console");
     }
     // Refuse a user without any role before provisioning, so that a failed login creates no account.
-    if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
+    if group_grant.is_none() && previous_sso_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
 
@@ -115,11 +113,13 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
         engine.login_policy(domain).ok_or_else(|| not_found!("domain-not-found", "there is no such domain", domain))?;
     let lookup = policy.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
+    // Unknown groups give no role, so this also revokes the previous one. They stay unknown at every later login, so a
+    // removal from the group would otherwise never take effect.
     let new_role = group_grant.as_ref().map(Grant::to_stored);
-    if new_role != stored_role {
+    if new_role != previous_sso_role {
         // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a
         // role for the first time.
-        if stored_role.is_some() {
+        if previous_sso_role.is_some() {
             admin.revoke_logins(account, RevocationCause::Role).await?;
             generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;
         }

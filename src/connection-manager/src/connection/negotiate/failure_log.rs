@@ -26,7 +26,7 @@ impl Negotiation {
         let account = self.state_machine.named_account().map(|it| it.as_str());
         let mechanism = Some(self.state_machine.mechanism()).filter(|it| !it.is_empty());
         if abort.stream_error().is_some_and(|error| error.condition == StreamCondition::ResourceConstraint) {
-            // Warnings are rate limited, and an overload refuses many clients at once.
+            // An overload refuses many clients at once, so this is logged at the level that is rate limited.
             tracing::warn!(%address, domain, account, mechanism, reason, "login failed");
         } else {
             tracing::info!(%address, domain, account, mechanism, reason, "login failed");

@@ -17,6 +17,7 @@ use vesta_engine::hooks::Activity;
 use vesta_engine::{Account, Session, SessionKey};
 use vesta_xmpp::{Envelope, Jid};
 
+use super::work::WatcherBackpressure;
 use super::{AccountEvent, NotLeading, ShardLeader};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 
@@ -117,9 +118,11 @@ impl ShardLeader {
         let watched =
             self.queues.select_by_cache(accounts, |jid, cache| engine.may_be_watched(jid, cache) && !is_notified(jid));
         for account in watched {
-            // Without a free permit, the event holds a clone of the ack guard instead, so that the sender waits.
-            let permit = self.watcher_permits.0.clone().try_acquire_owned().map_err(|_| guard.clone());
-            self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), permit });
+            let backpressure = match self.watcher_permits.0.clone().try_acquire_owned() {
+                Ok(permit) => WatcherBackpressure::Permit(permit),
+                Err(_) => WatcherBackpressure::SenderWaits(guard.clone()),
+            };
+            self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), backpressure });
         }
     }
 }

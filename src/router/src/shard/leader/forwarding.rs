@@ -90,11 +90,8 @@ impl ShardLeader {
                 self.router.fail_stanza(routed, &account_overloaded_error());
                 "stanza"
             }
-            AccountEvent::FeedWatched { permit, .. } => {
-                match permit {
-                    Ok(permit) => drop(permit),
-                    Err(guard) => guard.mark_done(),
-                }
+            AccountEvent::FeedWatched { backpressure, .. } => {
+                backpressure.release();
                 "stanza"
             }
             AccountEvent::Bind { manager, request, .. } => {

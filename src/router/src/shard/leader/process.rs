@@ -98,12 +98,9 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 }
             }
         }
-        AccountEvent::FeedWatched { stanza, permit } => {
+        AccountEvent::FeedWatched { stanza, backpressure } => {
             engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await;
-            match permit {
-                Ok(permit) => drop(permit),
-                Err(guard) => guard.mark_done(),
-            }
+            backpressure.release();
         }
         AccountEvent::CatchUp(number) => leader.catch_up(account, number).await,
         AccountEvent::Unresponsive(key) => {

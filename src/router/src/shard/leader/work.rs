@@ -29,18 +29,14 @@ pub enum AccountEvent {
         answer: Option<Arc<Envelope>>,
         guard: AckGuard,
     },
-    /// A module's timer has expired.
+    /// The module's timer with this id has expired.
     Timer(u64),
     /// An event that the `failover` layer handles, such as a resumption.
     Failover(FailoverEvent),
     /// A stanza for the account.
     Inbound(RoutedStanza),
     /// A feed message for the modules that watch the account.
-    FeedWatched {
-        stanza: Arc<Envelope>,
-        /// Either a permit, or the ack guard that makes the sender wait until the event is processed.
-        permit: Result<OwnedSemaphorePermit, AckGuard>,
-    },
+    FeedWatched { stanza: Arc<Envelope>, backpressure: WatcherBackpressure },
     /// A session's client leaves an ack request unanswered.
     Unresponsive(SessionKey),
     /// A write to the message store has completed.
@@ -96,6 +92,24 @@ pub enum AccountEvent {
     Register { manager: Arc<ManagerHandle>, request: RequestId, stanza: Arc<Envelope> },
 }
 
+/// Bounds the number of queued [`AccountEvent::FeedWatched`] events.
+#[derive(Debug)]
+pub enum WatcherBackpressure {
+    /// The event holds one of the shard's permits, and the message's sender does not wait for it.
+    Permit(OwnedSemaphorePermit),
+    /// No permit was free, so the sender waits until the event is processed.
+    SenderWaits(AckGuard),
+}
+
+impl WatcherBackpressure {
+    pub fn release(self) {
+        match self {
+            Self::Permit(permit) => drop(permit),
+            Self::SenderWaits(guard) => guard.mark_done(),
+        }
+    }
+}
+
 impl AccountEvent {
     /// Whether a full queue may refuse this event. A session's own frames need no limit here, because its connection
     /// manager limits unacked frames. Follow-up events are bounded by the events that cause them.
@@ -103,7 +117,8 @@ impl AccountEvent {
         match self {
             // An earlier copy may have been delivered, so a bounce could be false.
             AccountEvent::Inbound(routed) if routed.is_retransmitted_message() => false,
-            // Backpressure bounds a room's traffic while its senders wait.
+            // Backpressure bounds a room's traffic while its senders wait. A refused departure would also leave its
+            // occupant in the room, whereas a client can repeat a refused join.
             AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => {
                 let may_be_room_traffic = matches!(
                     stanza.kind,
@@ -119,6 +134,7 @@ impl AccountEvent {
             | AccountEvent::Bind { .. }
             | AccountEvent::Administer { .. }
             | AccountEvent::Register { .. } => true,
+            // A manager reports a stream's end once, whereas the next sweep finds a lost manager's session again.
             AccountEvent::StreamEnded { reported_by, .. } => reported_by.is_none(),
             // The client can retry a resumption, and reports of a session's activity are best effort.
             AccountEvent::Failover(FailoverEvent::Resume { .. } | FailoverEvent::Activity(..)) => true,

@@ -29,6 +29,7 @@ impl Layout {
             return Ok(Self::Local);
         }
         // Citus's `partmethod` is `n` for a table without a distribution column, and `h` for distribution by hash.
+        // Among the former, a reference table has a `colocationid`, and a registered local table has 0.
         let sql = format!(
             "SELECT partmethod = 'n' AND colocationid = 0 AS is_registered, \
                  (partmethod = 'h' AND column_to_column_name(logicalrelid, partkey) = 'owner' AND colocationid = \

@@ -25,17 +25,17 @@ pub(super) struct Cursor {
     /// Whether the current backlog has been cut to the limit.
     pub(super) is_backlog_bounded: bool,
     /// Whether the account may have an ended subscription, with a notice or messages that are not in the room's store.
-    pub(super) may_have_ended: bool,
+    pub(super) may_have_ended_subscription: bool,
 }
 
 impl Cursor {
-    pub(super) fn new(id: StoredId, may_have_ended: bool) -> Self {
-        Self { id, may_have_ended, is_backlog_bounded: false }
+    pub(super) fn new(id: StoredId, may_have_ended_subscription: bool) -> Self {
+        Self { id, may_have_ended_subscription, is_backlog_bounded: false }
     }
 
     /// The cursor of a session that has fallen behind. Unlike a login's backlog, its messages are not limited.
     pub(super) fn continuing(id: StoredId) -> Self {
-        Self { id, may_have_ended: true, is_backlog_bounded: true }
+        Self { id, may_have_ended_subscription: true, is_backlog_bounded: true }
     }
 
     /// Delivers the next messages below `before` while the session has capacity. Returns whether none is left.
@@ -49,13 +49,13 @@ impl Cursor {
     ) -> Result<bool, StoreError> {
         let query = StoredQuery { after: Some(self.id), before, limit: PAGE_MESSAGES, ..ARCHIVE_QUERY };
         let page = context.store().log_page(room, &query).await?;
-        if page.is_empty() && !self.may_have_ended {
+        if page.is_empty() && !self.may_have_ended_subscription {
             return Ok(true);
         }
         // The subscription is read after the page, so that a removed subscriber gets no message from after the removal.
         let current = SubscribedRoom::load(context, room).await?;
         for period in Period::load(context, room, &context.account.jid).await? {
-            self.may_have_ended = true;
+            self.may_have_ended_subscription = true;
             let is_period_done = self.deliver_period(context, session, room, &period, before, backlog_max).await?;
             if !is_period_done {
                 return Ok(false);

@@ -36,7 +36,7 @@ use vesta_engine::{Session, StoreError};
 use vesta_xmpp::Envelope;
 
 use self::positions::Positions;
-use self::progress::{Progress, Scan};
+use self::progress::{LiveStanza, Progress, Scan};
 use super::room_store::SubscribedRoom;
 use crate::xep0045_muc::subscription::is_in_force;
 
@@ -216,7 +216,7 @@ impl FeedReader for CatchUp {
         if outcome.is_err() {
             progress.scan = Scan::Due;
         }
-        let may_deliver_stanza = outcome == Ok(true);
+        let may_deliver_stanza = outcome == Ok(LiveStanza::Deliver);
         self.finish(context, state, outcome.map(drop));
         may_deliver_stanza
     }

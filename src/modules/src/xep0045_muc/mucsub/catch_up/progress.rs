@@ -25,10 +25,24 @@ const GAP_MESSAGES_MAX: u32 = 1_000;
 /// Whether all of the account's rooms have been checked for the session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Scan {
+    /// The session is not available yet, and needs no check.
     #[default]
     NotStarted,
+    /// The next step checks all rooms.
     Due,
+    /// Every room in which the session may be behind is pending.
     Done,
+}
+
+/// What happens to a live stanza from a subscribed room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LiveStanza {
+    /// The session has all earlier messages, and gets the stanza now.
+    Deliver,
+    /// The session has the stanza already, or it has no room as its sender.
+    Discard,
+    /// A later step reads the stanza from the room's store.
+    LeaveToCatchUp,
 }
 
 /// How far one session has got in each of its account's subscribed rooms.
@@ -68,8 +82,8 @@ impl Progress {
     pub(super) fn start_at(&mut self, rooms: Vec<SubscribedRoom>, positions: &Positions) {
         for SubscribedRoom { jid, since, ended_id, .. } in rooms {
             let position = positions.get(&jid).copied().unwrap_or_default();
-            let may_have_ended = ended_id.is_some();
-            self.cursors.insert(jid.clone(), Cursor::new(since.max(position), may_have_ended));
+            let may_have_ended_subscription = ended_id.is_some();
+            self.cursors.insert(jid.clone(), Cursor::new(since.max(position), may_have_ended_subscription));
             self.pending_rooms.insert(jid);
         }
         self.scan = Scan::Done;
@@ -107,10 +121,10 @@ impl Progress {
             if self.pending_rooms.contains(&room.jid) {
                 continue;
             }
-            let may_have_ended = room.ended_id.is_some();
+            let may_have_ended_subscription = room.ended_id.is_some();
             let cursor = match self.known_id(marks, &room.jid) {
-                Some(known) => Cursor { may_have_ended, ..Cursor::continuing(known) },
-                None => Cursor::new(self.first_id(session, &room, &positions), may_have_ended),
+                Some(known) => Cursor { may_have_ended_subscription, ..Cursor::continuing(known) },
+                None => Cursor::new(self.first_id(session, &room, &positions), may_have_ended_subscription),
             };
             self.cursors.insert(room.jid.clone(), cursor);
             self.pending_rooms.insert(room.jid);
@@ -118,8 +132,7 @@ impl Progress {
         Ok(())
     }
 
-    /// Delivers the stored messages that the session lacks before the live `stanza`. Returns `true` if the session may
-    /// now get the stanza, and `false` if it has the stanza already or the stanza is left to the catch-up.
+    /// Delivers the stored messages that the session lacks before the live `stanza`.
     ///
     /// See [`FeedReader::fill_gap`](vesta_engine::feed::FeedReader::fill_gap).
     pub(super) async fn fill_gap(
@@ -127,27 +140,24 @@ impl Progress {
         context: &mut Context<'_>,
         session: &Session,
         stanza: &Envelope,
-    ) -> Result<bool, StoreError> {
-        let Some(room) = stanza.sender_bare_jid() else { return Ok(false) };
+    ) -> Result<LiveStanza, StoreError> {
+        let Some(room) = stanza.sender_bare_jid() else { return Ok(LiveStanza::Discard) };
         if self.pending_rooms.contains(&room) {
-            // The catch-up delivers the stanza in its turn. The stanza may be the notice of an ended subscription,
-            // which is not in the room's store, so the cursor must look for those too.
+            // The stanza may announce that the subscription has ended. That notice is not in the room's store, so the
+            // cursor must look it up separately.
             if let Some(cursor) = self.cursors.get_mut(&room) {
-                cursor.may_have_ended = true;
+                cursor.may_have_ended_subscription = true;
             }
-            return Ok(false);
+            return Ok(LiveStanza::LeaveToCatchUp);
         }
         let Some(marks) = context.feed_marks(session) else {
             // Without the session's high-water marks the gap is unknown, so all rooms are checked later.
             self.scan = Scan::Due;
-            return Ok(false);
+            return Ok(LiveStanza::LeaveToCatchUp);
         };
-        let id = StoredId(stanza.stored_id());
-        // The session needs all messages up to this id before it may get the stanza. An announcement only names the
-        // room's newest id, so that message must come from the store too.
-        let needed = if is_announcement(stanza) { id } else { previous_id(stanza) };
-        let known = match self.known_id(&marks, &room) {
-            Some(known) if known >= id => return Ok(false),
+        let stanza_id = StoredId(stanza.stored_id());
+        let queued_through = match self.known_id(&marks, &room) {
+            Some(known) if known >= stanza_id => return Ok(LiveStanza::Discard),
             Some(known) => known,
             None => match SubscribedRoom::load_with_ended(context, &room).await? {
                 Some(subscribed) => {
@@ -155,27 +165,32 @@ impl Progress {
                     self.first_id(session, &subscribed, &positions)
                 }
                 // The account does not subscribe to the room's messages, so it has missed none.
-                None => return Ok(true),
+                None => return Ok(LiveStanza::Deliver),
             },
         };
-        // The room becomes pending if there is a gap, or if the session's queue is full. With a full queue, a later
-        // step delivers the messages, including this stanza.
-        if known < needed || !context.has_capacity(session.key) {
-            self.cursors.insert(room.clone(), Cursor::continuing(known));
-            self.pending_rooms.insert(room.clone());
-            if !context.has_capacity(session.key) {
-                return Ok(false);
-            }
-            // `before` is exclusive, and the message `needed` must be delivered too.
-            let before = Some(StoredId(needed.0 + 1));
-            let is_gap_filled = self.deliver_page(context, session, &room, before).await?;
+        if !context.has_capacity(session.key) {
+            self.mark_pending(&room, queued_through);
+            return Ok(LiveStanza::LeaveToCatchUp);
+        }
+        // An announcement only names the room's newest id, so that message must come from the store too.
+        let required_through = if is_announcement(stanza) { stanza_id } else { previous_id(stanza) };
+        if queued_through < required_through {
+            self.mark_pending(&room, queued_through);
+            let before = StoredId(required_through.0 + 1);
+            let is_gap_filled = self.deliver_page(context, session, &room, Some(before)).await?;
             if !is_gap_filled {
-                return Ok(false);
+                return Ok(LiveStanza::LeaveToCatchUp);
             }
         }
-        let may_have_ended = false;
-        self.cursors.insert(room, Cursor::new(id, may_have_ended));
-        Ok(true)
+        let may_have_ended_subscription = false;
+        self.cursors.insert(room, Cursor::new(stanza_id, may_have_ended_subscription));
+        Ok(LiveStanza::Deliver)
+    }
+
+    /// Leaves the room's messages after `queued_through` to the catch-up.
+    fn mark_pending(&mut self, room: &BareJid, queued_through: StoredId) {
+        self.cursors.insert(room.clone(), Cursor::continuing(queued_through));
+        self.pending_rooms.insert(room.clone());
     }
 
     /// Delivers a page of a pending room's messages. Returns whether the session has caught up with the room, which is
