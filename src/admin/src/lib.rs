@@ -46,6 +46,13 @@ pub mod registry {
     pub use crate::compat::command;
 }
 
+/// The output of the command `cluster.status`.
+pub mod cluster_status {
+    pub use crate::commands::cluster::status::{
+        DatabaseReport, GroupReport, ManagerReport, ReshardingReport, RouterReport, StatusReport,
+    };
+}
+
 /// Hosts, settings and bans that change at run time.
 pub mod settings {
     #[allow(deprecated)]

@@ -11,14 +11,13 @@ use tracing::instrument;
 use vesta_notice::{Notice, notice};
 use vesta_wire::administration::{
     AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus,
-    GroupStatus, ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord, UserRecord,
+    GroupStatus, ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord,
 };
 use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{
     Admission, AdmitRequest, ClusterAcceptor, DrainReply, DrainRequest, RouterIdentity, SessionHandOver, ShardChange,
 };
 use vesta_wire::{NodeId, ShardId, Term};
-use vesta_xmpp::BareJid;
 
 use crate::clock;
 use crate::meta::state::{MemberStatus, MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry};
@@ -46,7 +45,8 @@ fn node_named(state: &MetaState, name: &str) -> Option<NodeId> {
 }
 
 impl Router {
-    /// Lists up to `limit` sessions of the shards that this router leads.
+    /// Lists up to `limit` sessions of the shards that this router leads. Only routers of earlier releases ask
+    /// for them.
     fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_PER_QUERY_MAX) as usize;
         let mut rows = Vec::new();
@@ -222,46 +222,6 @@ impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = command.action.name()))]
     async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
         self.router.run_account_command(command).await
-    }
-
-    #[instrument(name = "administration", skip_all, fields(rpc.method = "list users"))]
-    async fn users(
-        &self,
-        host: &str,
-        after: Option<&BareJid>,
-        limit: u32,
-    ) -> Result<Vec<UserRecord>, AdministrationError> {
-        if !self.router.engine().routes().is_host(host) {
-            return Err(AdministrationError::Invalid(notice!(
-                "domain-not-served",
-                "the domain {domain} is not served here",
-                domain = host
-            )));
-        }
-        let rows = self.router.store.accounts(host, after, limit.min(ROWS_PER_QUERY_MAX)).await;
-        let rows = rows.map_err(|error| unavailable_error(error.to_string()))?;
-        let record = |row: vesta_engine::store::AccountRecord| UserRecord {
-            account: row.account,
-            created_at_ms: row.created_at.0,
-        };
-        Ok(rows.into_iter().map(record).collect())
-    }
-
-    #[instrument(name = "administration", skip_all, fields(rpc.method = "list sessions"))]
-    async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
-        let limit = limit.min(ROWS_PER_QUERY_MAX);
-        let mut rows = self.router.local_sessions(host, limit);
-        for other in self.router.other_routers() {
-            let remaining = limit - rows.len() as u32;
-            // An unreachable router is skipped: a router that is down leads no shard.
-            if remaining > 0
-                && let Ok(more) = self.router.dialers.cluster.sessions(&other.address, host, remaining).await
-            {
-                rows.extend(more.into_iter().take(remaining as usize));
-            }
-        }
-        rows.sort_by(|a, b| a.jid.cmp(&b.jid));
-        Ok(rows)
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "cluster status"))]

@@ -280,12 +280,18 @@ pub trait Administration: Send + Sync + 'static {
     /// Lists at most `limit` accounts of a host that sort after `after`, in order.
     async fn users(
         &self,
-        host: &str,
-        after: Option<&BareJid>,
-        limit: u32,
-    ) -> Result<Vec<UserRecord>, AdministrationError>;
+        _host: &str,
+        _after: Option<&BareJid>,
+        _limit: u32,
+    ) -> Result<Vec<UserRecord>, AdministrationError> {
+        Err(no_command_registry())
+    }
+
     /// At most `limit` sessions, of all hosts or one, from the whole cluster.
-    async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError>;
+    async fn sessions(&self, _host: Option<&str>, _limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
+        Err(no_command_registry())
+    }
+
     /// Reports the cluster's status.
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
     /// Runs a cluster command on the leader of the `meta` Raft group.
@@ -293,8 +299,12 @@ pub trait Administration: Send + Sync + 'static {
 
     /// Runs a command from the admin command registry. Request and response are JSON.
     async fn run_json_command(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {
-        Err(AdministrationError::Unavailable("this node has no command registry".into()))
+        Err(no_command_registry())
     }
+}
+
+fn no_command_registry() -> AdministrationError {
+    AdministrationError::Unavailable("this node has no command registry".into())
 }
 
 /// The address of a router's administration listener.

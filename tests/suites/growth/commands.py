@@ -7,7 +7,7 @@ from rows import HOST, LARGE_GROUP, LARGEST_GROUP, MIXED_GROUP, PASSWORD, SUPPOR
 LISTS = """
 analytics.clients analytics.daily analytics.rooms audit.list ban.list bookmark.list bridge.drops bridge.links bridge.list
 certificate.get certificate.list checklist.show cluster.certificates cluster.health cluster.jobs cluster.load cluster.log
-cluster.managers cluster.nodes cluster.problems cluster.routers cluster.samples cluster.shards cluster.warnings
+cluster.managers cluster.nodes cluster.problems cluster.routers cluster.samples cluster.shards cluster.status cluster.warnings
 domain.account-page domain.list domain.status federation.list group.list invite.list jwt.show ldap.show ldap.status oidc.show
 plugin.list property.list pubsub.list push.apps report.list role.list room.list room.services rule.list session.count
 session.list setting.describe setting.list token.list user.count user.list webhook.list blocklist.list registration.list
@@ -15,7 +15,7 @@ session.list setting.describe setting.list token.list user.count user.list webho
 OF_ACCOUNT = """
 inbox.list push.devices stanzas.trace stanzas.list user.clients user.devices user.diagnose user.export user.files user.groups
 user.logins user.nodes user.profile user.properties user.recovery-email user.reset-link user.roster user.show
-user.subscriptions user.vcard user.lock user.unlock user.rooms user.conversations totp.show totp.reset
+user.subscriptions user.vcard user.lock user.unlock user.rooms user.conversations totp.show totp.reset cluster.trace
 """
 OF_ROOM = """
 room.affiliations room.get room.groups room.history room.join-history room.occupants room.show room.subject room.subscribers

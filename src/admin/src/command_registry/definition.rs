@@ -62,6 +62,8 @@ pub struct Command {
     /// omits the command.
     pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
+    /// The name in the audit log. It differs from `name` only if a release has recorded the action under another.
+    pub(crate) audit_name: &'static str,
     /// False for the command of an extension.
     pub(crate) is_builtin: bool,
     /// Whether the command neither opens an account nor shows or stops its messages, so that a lesser role may run it
@@ -131,6 +133,7 @@ impl Registry {
             outputs,
             is_list,
             download: None,
+            audit_name: name,
             is_builtin: false,
             allows_notified_account: false,
             works_without_database: false,

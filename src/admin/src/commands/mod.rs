@@ -4,7 +4,7 @@
 mod access;
 pub(crate) mod all;
 mod archive;
-mod cluster;
+pub(crate) mod cluster;
 mod common;
 pub(crate) mod configuration;
 mod connections;

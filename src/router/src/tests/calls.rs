@@ -36,10 +36,6 @@ async fn admin_command_reaches_the_account_leader_from_any_router() {
     let (cluster, mut manager) = cluster_and_manager().await;
     let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
     let session = manager.bind_available(&account, "phone").await;
-    for router in ROUTER_NAMES {
-        let sessions = administration(&cluster, router).sessions(None, 10).await.expect("a list");
-        assert_eq!(sessions.iter().map(|row| row.jid.as_str()).collect::<Vec<_>>(), [manager.jid(session).as_str()]);
-    }
     let create = AccountAction::Create { password: Secret::from("secret") };
     assert_eq!(administer(&cluster, ROUTER_NAMES[0], &account, create).await, Err(AdministrationError::Exists));
     let close = || AccountAction::CloseSessions { resource: Some("phone".into()) };

@@ -8,6 +8,7 @@ mod commands;
 mod console;
 mod first_admin;
 mod first_steps;
+mod grpc;
 mod inherited_rights;
 mod listener;
 mod locks;

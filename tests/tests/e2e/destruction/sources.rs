@@ -26,7 +26,7 @@ const ALLOWED: [(&str, &str); 9] = [
     ("modules/src/retraction/mod.rs", "A tombstone without a permit keeps the content."),
     ("admin/src/services/account_actions.rs", "It takes a permit."),
     ("modules/src/xep0175_anonymous.rs", "It calls `Server::remove_account`, which asks the guard."),
-    ("admin/src/front_ends/grpc.rs", "It runs the command `user.remove`."),
+    ("admin/src/front_ends/grpc/mod.rs", "It runs the command `user.remove`."),
     ("engine/src/engine/administration.rs", "It executes an account action."),
     ("engine/src/rfc6121/routing/repair.rs", "It deletes a message whose sender has got an error."),
     ("admin/src/services/erasure/messages.rs", "An erasure."),

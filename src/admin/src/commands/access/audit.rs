@@ -70,9 +70,12 @@ struct Entry {
 
 /// The names under which built-in actions are recorded.
 fn audited_names() -> impl Iterator<Item = &'static str> {
-    let audited =
-        CommandSet::get().commands.iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
-    audited.chain(["console.login", "service.request", "trace"])
+    let audited = CommandSet::get()
+        .commands
+        .iter()
+        .filter(|it| it.is_builtin && it.effect != Effect::Read)
+        .map(|it| it.audit_name);
+    audited.chain(["console.login", "service.request"])
 }
 
 /// Recorded words that a sentence shows in translation, with their Fluent messages.

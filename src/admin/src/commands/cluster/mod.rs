@@ -5,3 +5,5 @@ pub(crate) mod control;
 pub(crate) mod jobs;
 pub(crate) mod nodes;
 pub(crate) mod problems;
+pub(crate) mod status;
+pub(crate) mod trace;

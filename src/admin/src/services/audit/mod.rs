@@ -113,7 +113,7 @@ pub(crate) fn run_command(
         }
         let action = AuditedAction {
             caller: call.caller.clone(),
-            name: command.name,
+            name: command.audit_name,
             domain,
             input: redacted_input(command, &input),
             works_without_database: command.works_without_database && call.caller.is_ctl(),

@@ -4,13 +4,13 @@ use std::io::{BufRead, IsTerminal};
 use std::time::Duration;
 
 use clap::Subcommand;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration};
+
 use vesta_wire::grpc::AdministrationClient;
-use vesta_xmpp::{BareJid, Jid, Secret};
+use vesta_xmpp::{Jid, Secret};
 
 use super::change::Change;
 use super::options::Options;
-use super::request::with_wait_notice;
+use super::query;
 use crate::command::common::{Failure, output, parse_account};
 
 #[derive(Debug, Subcommand)]
@@ -85,8 +85,7 @@ pub(super) async fn trace_account(options: &Options, account: &str, duration: Du
     }
     let account = parse_account(account)?;
     let duration_seconds = duration.as_secs_f64().ceil() as u32;
-    let command = AccountCommand { account: account.clone(), action: AccountAction::Trace { duration_seconds } };
-    with_wait_notice(options.connect().await?.run_account_command(command)).await?;
+    Change::Trace { account: account.clone(), duration_seconds }.send(&options.connect().await?).await?;
     match duration_seconds {
         0 => output::print_line(format_args!("Stopped tracing {account}.")),
         _ => output::print_line(format_args!(
@@ -98,20 +97,18 @@ pub(super) async fn trace_account(options: &Options, account: &str, duration: Du
 }
 
 async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
-    /// The number of accounts fetched per request.
-    const PAGE_SIZE: u32 = 1_000;
-    let mut after: Option<BareJid> = None;
+    let mut cursor = None;
     loop {
-        let rows = with_wait_notice(server.users(domain, after.as_ref(), PAGE_SIZE)).await?;
-        if after.is_none() {
+        let page = query::users(server, domain, cursor.as_deref()).await?;
+        if cursor.is_none() {
             output::print_column_header("account");
         }
-        for row in &rows {
-            output::print_line(&row.account);
+        for user in &page.items {
+            output::print_line(&user.account);
         }
-        match rows.last() {
-            Some(last) if rows.len() == PAGE_SIZE as usize => after = Some(last.account.clone()),
-            _ => return Ok(()),
+        cursor = page.next;
+        if cursor.is_none() {
+            return Ok(());
         }
     }
 }
@@ -127,11 +124,11 @@ pub(super) async fn run_session_action(server: &AdministrationClient, action: &S
 async fn list_sessions(server: &AdministrationClient, domain: Option<&str>) -> Result<(), Failure> {
     /// The maximum number of sessions shown. A cluster may have millions.
     const ROWS_MAX: u32 = 10_000;
-    let rows = with_wait_notice(server.sessions(domain, ROWS_MAX)).await?;
+    let rows = query::sessions(server, domain, ROWS_MAX).await?;
     let lines = rows.iter().map(|row| {
         let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
         [
-            row.jid.to_string(),
+            row.session.clone(),
             format!("manager {}", row.manager),
             format!("shard {}", row.shard),
             format!("priority {priority}"),

@@ -7,7 +7,7 @@ use vesta_wire::administration::{AccountAction, AccountCommand, Administration, 
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
-use super::request::{call_command, with_wait_notice};
+use super::request::{call_if_supported, with_wait_notice};
 use crate::command::common::Failure;
 
 pub(super) enum Change {
@@ -22,23 +22,20 @@ pub(super) enum Change {
     RemoveUser(BareJid),
     /// One session, or all sessions of an account.
     CloseSessions(Jid),
+    Trace {
+        account: BareJid,
+        duration_seconds: u32,
+    },
     Cluster(ClusterCommand),
 }
 
 impl Change {
     pub(super) async fn send(self, server: &AdministrationClient) -> Result<(), Failure> {
         let (name, input) = self.to_command();
-        match call_command(server, name, input).await {
-            Ok(_) => Ok(()),
-            Err(Failure::Administration(AdministrationError::Unavailable(notice)))
-                if notice.code() == Some("server-too-old") =>
-            {
-                Ok(self.send_without_registry(server).await?)
-            }
-            // These subcommands exit with 1, not 64, if the server refuses a value.
-            Err(Failure::Refused(error)) => Err(Failure::Unreachable(error.to_string())),
-            Err(failure) => Err(failure),
+        if call_if_supported(server, name, input).await?.is_none() {
+            self.send_without_registry(server).await?;
         }
+        Ok(())
     }
 
     /// The name and input of the registry's command.
@@ -52,6 +49,9 @@ impl Change {
             Self::SetPassword { account, password } => ("user.passwd", with_password(account, password)),
             Self::RemoveUser(account) => ("user.remove", json!({ "account": account.as_str() })),
             Self::CloseSessions(address) => ("session.close", json!({ "session": address.as_str() })),
+            Self::Trace { account, duration_seconds } => {
+                ("cluster.trace", json!({ "account": account.as_str(), "duration": format!("{duration_seconds}s") }))
+            }
             Self::Cluster(command) => vesta_admin::grpc::registry_command(command),
         }
     }
@@ -66,6 +66,7 @@ impl Change {
                 let resource = address.resource().map(str::to_owned);
                 (address.to_bare(), AccountAction::CloseSessions { resource })
             }
+            Self::Trace { account, duration_seconds } => (account, AccountAction::Trace { duration_seconds }),
             Self::Cluster(command) => return with_wait_notice(server.run_cluster_command(command)).await.map(drop),
         };
         with_wait_notice(server.run_account_command(AccountCommand { account, action })).await.map(drop)

@@ -10,6 +10,7 @@ mod group;
 mod invite;
 mod options;
 mod pubsub;
+mod query;
 mod recover;
 mod registry;
 mod report;

@@ -128,8 +128,8 @@ pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
     let Ok(command) = command(&format!("{subject}.{verb}")) else {
-        // Of the subcommands without a command in the registry, only `status` and `cluster status` print JSON.
-        let supports_json = [subject, verb].contains(&"status");
+        // Of the subcommands without a command in the registry, only `status` prints JSON.
+        let supports_json = subject == "status";
         if is_json && !supports_json {
             return Err(Failure::Usage("this command has no --json".into()));
         }

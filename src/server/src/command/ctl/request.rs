@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use vesta_admin::grpc::{Request, RequestWithOptions};
+use vesta_admin::grpc::{Request, RequestWithOptions, released_notice};
 use vesta_admin::registry::{Input, command, text_of};
 use vesta_management::coded::{Error, ErrorKind};
-use vesta_wire::administration::{Administration, notice_from_text};
+use vesta_wire::administration::{Administration, AdministrationError, notice_from_text};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
 use crate::command::common::{Failure, output};
 
 /// The number of items requested per page of a list.
-const PAGE_SIZE: u32 = 1000;
+pub(super) const PAGE_SIZE: u32 = 1000;
 
 /// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
 pub(super) async fn send_command(
@@ -25,8 +26,7 @@ pub(super) async fn send_command(
     let request = Request { command: name.into(), input };
     let request = json!(RequestWithOptions { request, with_notices }).to_string();
     let reply = with_wait_notice(server.run_json_command(request.into())).await?;
-    let outcome: Result<Value, Error> = serde_json::from_slice(&reply)
-        .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
+    let outcome: Result<Value, Error> = serde_json::from_slice(&reply).map_err(unreadable_answer)?;
     // If the notice has no code, derive the notice from its English text.
     Ok(outcome.map_err(|error| match error.notice.code() {
         Some(_) => error,
@@ -54,6 +54,40 @@ pub(super) async fn call_with_notices(
         ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.to_string()),
         _ => error.into(),
     })
+}
+
+/// Like [`call_command`], for the subcommands of release 0.1.0, which exit with 1 and not 64 if the server refuses a
+/// value. Returns `None` if the server is too old to have the command.
+pub(super) async fn call_if_supported(
+    server: &AdministrationClient,
+    name: &str,
+    input: Value,
+) -> Result<Option<Value>, Failure> {
+    match call_command(server, name, input).await {
+        Ok(output) => Ok(Some(output)),
+        Err(Failure::Administration(AdministrationError::Unavailable(notice)))
+            if notice.code() == Some("server-too-old") =>
+        {
+            Ok(None)
+        }
+        Err(Failure::Refused(error)) if is_unknown_command(&error) => Ok(None),
+        Err(Failure::Refused(error)) => Err(Failure::Unreachable(released_notice(&error.notice).to_string())),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// The errors of releases before 0.1.3 may have no code.
+fn is_unknown_command(error: &Error) -> bool {
+    error.code() == "command-not-found" || error.notice.english().starts_with("there is no command ")
+}
+
+/// Converts a command's output to its type.
+pub(super) fn parse_output<T: DeserializeOwned>(output: Value) -> Result<T, Failure> {
+    serde_json::from_value(output).map_err(unreadable_answer)
+}
+
+fn unreadable_answer(error: serde_json::Error) -> Failure {
+    Failure::Unreachable(format!("cannot read the server's answer: {error}"))
 }
 
 /// Runs a list command, and returns the items of all its pages.

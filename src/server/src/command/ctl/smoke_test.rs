@@ -12,11 +12,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use vesta_client::{Config, Event, Security, Stream, Trust};
-use vesta_wire::administration::Administration;
+
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
 use super::change::Change;
+use super::query;
 use crate::command::common::{Failure, output, parse_account, parse_period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
@@ -25,6 +26,8 @@ use crate::probe::session::{self, Session};
 /// How often the second account logs in again, to get the load balancer to place it on a different connection manager
 /// than the first.
 const DISTINCT_MANAGER_ATTEMPTS: usize = 10;
+/// How many of the domain's sessions are searched for a test account's.
+const SEARCHED_SESSIONS_MAX: u32 = 10_000;
 
 /// The options of `vesta ctl smoke-test`.
 #[derive(Debug, Args)]
@@ -111,7 +114,7 @@ impl SmokeTest {
         let cuttable_relay = TcpRelay::start(&target).await?;
         let mut first = log_in(&accounts[0], password, trust, &stable_relay).await?;
         let mut second = log_in(&accounts[1], password, trust, &cuttable_relay).await?;
-        let has_several_managers = server.cluster_status().await?.managers.len() > 1;
+        let has_several_managers = query::cluster_status(server).await?.connection_managers.len() > 1;
         if has_several_managers {
             for _ in 0..DISTINCT_MANAGER_ATTEMPTS {
                 if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
@@ -142,10 +145,10 @@ impl SmokeTest {
         Ok(())
     }
 
-    /// The connection manager of the user's session. `None` if the domain has more sessions than one request lists.
+    /// The connection manager of the user's session. `None` if it is not among the sessions that are searched.
     async fn manager_of(&self, server: &AdministrationClient, user: &Session) -> Result<Option<String>, Failure> {
-        let sessions = server.sessions(Some(user.jid.domain()), u32::MAX).await?;
-        Ok(sessions.into_iter().find(|session| session.jid == user.jid).map(|session| session.manager))
+        let sessions = query::sessions(server, Some(user.jid.domain()), SEARCHED_SESSIONS_MAX).await?;
+        Ok(sessions.into_iter().find(|it| it.session == user.jid.as_str()).map(|it| it.manager))
     }
 }
 

@@ -36,7 +36,7 @@ const USAGES: [(Usage, &str); 4] = [
         "archive.conversations archive.search archive.transcript inbox.list message.list user.conversations user.export
         user.files",
     ),
-    (Usage::Act, "inbox.mark-read message.edit message.send-as room.send stanzas.trace user.rename user.upload"),
+    (Usage::Act, "cluster.trace inbox.mark-read message.edit message.send-as room.send stanzas.trace user.rename user.upload"),
     (
         Usage::TakeOver,
         "archive.remove-message jwt.add-user jwt.revoke message.delete push.remove-device push.test registration.approve

@@ -76,7 +76,7 @@ fn quoted(code: &str) -> Vec<&str> {
 #[test]
 fn the_table_knows_every_front_end() {
     let in_table = ["rest", "console", "openfire", "xep0133"];
-    let for_one_caller = ["grpc.rs", "account"];
+    let for_one_caller = ["grpc", "account"];
     let without_callers = ["mod.rs", "request.rs", "listener", "inspection.rs"];
     let files = sources("src/admin/src/front_ends");
     let found = BTreeSet::from_iter(files.iter().filter_map(|(file, _)| file.split('/').next()));
@@ -87,7 +87,7 @@ fn the_table_knows_every_front_end() {
 fn only_code_with_a_permit_changes_an_account_on_its_shard() {
     let effects = ["AccountAction::Create", "AccountAction::SetPassword", "AccountAction::Remove", "SetProvider {"];
     // The gRPC front end only translates these actions into commands.
-    let allowed = ["services/account_actions.rs", "front_ends/grpc.rs"];
+    let allowed = ["services/account_actions.rs", "front_ends/grpc/mod.rs"];
     for (file, code) in sources("src/admin/src") {
         let has_effect = effects.iter().any(|effect| code.contains(effect));
         assert!(!has_effect || allowed.contains(&file.as_str()), "{file} must use services/account_actions.rs");

@@ -113,6 +113,7 @@ session-not-found = Die Sitzung { $session } gibt es nicht.
 session-query-needs-upgrade = Suchen, Filtern und Sortieren funktionieren, sobald alle Router aktualisiert sind.
 shard-count-invalid = Die Anzahl der Shards muss zwischen 1 und { $max } liegen.
 trace-limit-reached = Es laufen zu viele Mitschnitte.
+trace-export-too-long = Traces können höchstens einen Tag lang exportiert werden.
 trace-started = Der Mitschnitt für { $account } läuft.
 trace-stopped = Der Mitschnitt für { $account } wurde beendet.
 trace-too-long = Ein Mitschnitt darf höchstens eine Stunde dauern.

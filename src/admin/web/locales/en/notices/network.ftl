@@ -116,6 +116,7 @@ session-not-found = There is no session { $session }.
 session-query-needs-upgrade = Searching, filtering and sorting work once all routers are upgraded.
 shard-count-invalid = The number of shards must be 1 to { $max }.
 trace-limit-reached = Too many accounts are being traced.
+trace-export-too-long = Traces can be exported for at most one day.
 trace-started = Started tracing { $account }.
 trace-stopped = Stopped tracing { $account }.
 trace-too-long = A trace may last at most one hour.

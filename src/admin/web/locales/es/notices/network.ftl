@@ -116,6 +116,7 @@ session-not-found = No existe la sesión { $session }.
 session-query-needs-upgrade = Podrá buscar, filtrar y ordenar cuando todos los enrutadores estén actualizados.
 shard-count-invalid = El número de fragmentos debe estar entre 1 y { $max }.
 trace-limit-reached = Hay demasiadas trazas en curso.
+trace-export-too-long = Las trazas se pueden exportar durante un día como máximo.
 trace-started = Se ha iniciado la traza de { $account }.
 trace-stopped = Se ha detenido la traza de { $account }.
 trace-too-long = Una traza puede durar una hora como máximo.

@@ -1,7 +1,8 @@
 //! The gRPC front end for `vesta ctl`. It serves the registry's commands as JSON.
 //!
-//! The released methods that change accounts, sessions and the cluster are adapters over the same commands. Those that
-//! list users, sessions and routers read from the router, as the commands do.
+//! The older, typed methods are adapters over the same commands.
+
+mod replies;
 
 use std::sync::Arc;
 
@@ -17,11 +18,14 @@ use vesta_wire::administration::{
 use vesta_xmpp::{BareJid, Element, Secret};
 
 use crate::command_registry::{Caller, Input};
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorKind, Notice};
 use crate::services::audit::AuditedAction;
 use crate::state::Admin;
 
 type Result<T> = std::result::Result<T, AdministrationError>;
+
+/// The most rows that `Users` and `Sessions` return.
+const ROWS_MAX: u32 = 10_000;
 
 /// The request of [`Administration::run_json_command`].
 #[derive(Serialize, Deserialize)]
@@ -52,15 +56,20 @@ impl Service {
         Ok(CommandOutcome::Done)
     }
 
-    /// Runs an action that has no command in the registry, and records it under `name`.
-    async fn run_action(&self, name: &'static str, input: Value, command: AccountCommand) -> Result<CommandOutcome> {
+    /// Runs a list command, and returns at most `limit` items.
+    async fn run_list(&self, name: &str, input: Value, limit: u32) -> Result<Vec<Value>> {
+        self.0.call_list_command(&Caller::ctl(), name, input, limit as usize).await.map_err(released_error)
+    }
+
+    /// Sends an IQ of type `set` and writes its audit entry. The registry has no command for arbitrary requests.
+    async fn send_audited_iq(&self, command: AccountCommand, input: Value) -> Result<CommandOutcome> {
         let admin = self.0.clone();
         let action = AuditedAction {
             caller: Caller::ctl(),
-            name,
+            name: "service.request",
             domain: admin.host_of(command.account.domain()).unwrap_or_default(),
             input: input.to_string(),
-            works_without_database: matches!(command.action, AccountAction::Trace { .. }),
+            works_without_database: false,
         };
         let work = async move {
             let outcome = admin.backend.run_account_command(command).err_into();
@@ -84,9 +93,20 @@ fn released_error(error: Error) -> AdministrationError {
     match (error.code(), error.kind) {
         ("account-exists", _) => AdministrationError::Exists,
         ("no-leader", _) => AdministrationError::NoLeader,
+        ("domain-not-found", _) => AdministrationError::Invalid(released_notice(&error.notice)),
         (_, ErrorKind::NotFound) => AdministrationError::NotFound(error.notice),
         (_, ErrorKind::Unavailable | ErrorKind::Throttled) => AdministrationError::Unavailable(error.notice),
         _ => AdministrationError::Invalid(error.notice),
+    }
+}
+
+/// A command's error in the words of the released methods.
+pub fn released_notice(notice: &Notice) -> Notice {
+    match (notice.code(), notice.argument("domain")) {
+        (Some("domain-not-found"), Some(domain)) => {
+            notice!("domain-not-served", "the domain {domain} is not served here", domain)
+        }
+        _ => notice.clone(),
     }
 }
 
@@ -127,29 +147,39 @@ impl Administration for Service {
                 };
                 self.run_command("session.close", json!({ "session": session })).await
             }
-            AccountAction::Trace { .. } => {
-                self.run_action("trace", json!({ "account": account.as_str() }), command).await
+            AccountAction::Trace { duration_seconds } => {
+                let input = json!({ "account": account.as_str(), "duration": format!("{duration_seconds}s") });
+                self.run_command("cluster.trace", input).await
             }
             // Only an older `vesta ctl` sends IQs. A `get` changes nothing, so only a `set` gets an audit entry.
             AccountAction::SendIq { is_set: false, .. } => self.0.backend.run_account_command(command).await,
             AccountAction::SendIq { payload, .. } => {
                 let request = without_text(payload).to_bytes("");
                 let input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&request) });
-                self.run_action("service.request", input, command).await
+                self.send_audited_iq(command, input).await
             }
         }
     }
 
     async fn users(&self, host: &str, after: Option<&BareJid>, limit: u32) -> Result<Vec<UserRecord>> {
-        self.0.backend.users(host, after, limit).await
+        let limit = limit.min(ROWS_MAX);
+        // A page starts at its cursor, whereas this method starts behind `after`. So one more item may be needed.
+        let input = json!({ "domain": host, "cursor": after.map(|account| account.as_str()) });
+        let items = self.run_list("user.list", input, limit + 1).await?;
+        let mut users = items.into_iter().map(replies::user).collect::<Result<Vec<_>>>()?;
+        users.retain(|user| Some(&user.account) != after);
+        users.truncate(limit as usize);
+        Ok(users)
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>> {
-        self.0.backend.sessions(host, limit).await
+        let items = self.run_list("session.list", json!({ "domain": host }), limit.min(ROWS_MAX)).await?;
+        items.into_iter().map(replies::session).collect()
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatus> {
-        self.0.backend.cluster_status().await
+        let report = self.0.call_with_json(&Caller::ctl(), "cluster.status", json!({})).await;
+        replies::cluster_status(report.map_err(released_error)?)
     }
 
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome> {
