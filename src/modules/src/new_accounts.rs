@@ -1,5 +1,5 @@
 //! Limits how many strangers a new account can contact per day: directly with any stanza that a client may show, or
-//! by having a room or a pubsub node invite or subscribe them.
+//! by having a room or a pubsub node invite, subscribe or ask them.
 //!
 //! A stranger is anybody who has not written to the account, agreed to be its contact, or been put in a group with it.
 //! Each counts once.
@@ -19,10 +19,11 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
-use self::addressed::addressed_people;
+use self::addressed::{addressed_people, subscribed_service_node};
 use crate::entity::hash_name;
 use crate::manifest::{Manifest, SettingsPlace};
 use crate::strangers::has_conversation;
+use crate::xep0060_pubsub::needs_approval;
 
 pub(crate) const MANIFEST: Manifest =
     Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 4 }])
@@ -169,7 +170,13 @@ impl NewAccounts {
         if context.session.is_none() || context.store().is_away() {
             return Ok(Flow::Continue);
         }
-        let people = addressed_people(context, stanza);
+        let mut people = addressed_people(context, stanza);
+        // The node's owners get a request for approval, and count as one person.
+        if let Some(node) = subscribed_service_node(context, stanza)
+            && needs_approval(context.store(), &node).await?
+        {
+            people.push(node.into());
+        }
         if people.is_empty() {
             return Ok(Flow::Continue);
         }

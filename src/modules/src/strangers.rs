@@ -2,9 +2,10 @@
 //!
 //! A sender is known if it is in the recipient's roster or groups, has been sent directed presence, has an archived
 //! conversation with the recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers
-//! can become contacts.
+//! can become contacts, and so do the events of nodes to which the recipient has subscribed.
 
 pub(crate) mod awaited;
+mod subscribed;
 
 use std::sync::Arc;
 
@@ -56,6 +57,7 @@ impl Module for StrangerFilter {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.inbound_contact(Order::Filters, self);
         awaited::register(hooks);
+        subscribed::register(hooks);
     }
 }
 
@@ -173,7 +175,8 @@ impl StrangerFilter {
         let may_be_room = !from.is_full() && kind != Some(DomainKind::Host);
         let mediated = if may_be_room { mediated_sender(stanza) } else { None };
         let Some(sender) = mediated else {
-            return self.is_known_sender(context, from).await;
+            let is_known = self.is_known_sender(context, from).await?;
+            return Ok(is_known || subscribed::is_subscribed_event(context, stanza).await?);
         };
         let is_local_room = kind == Some(DomainKind::Service);
         // Another server can vouch only for its own users.

@@ -114,6 +114,50 @@ fn policy_against_strangers_lets_awaited_answers_pass() {
 }
 
 #[test]
+fn policy_against_strangers_lets_events_of_a_remote_subscription_pass() {
+    let world = world("strangers.enabled = true");
+    world.add_remote_domain(REMOTE);
+    let request = |session: &Actor<'_>, action: &str, node: &str| {
+        let request =
+            format!("<pubsub xmlns='{}'><{action} node='{node}' jid='ann@example.com'/></pubsub>", ns::PUBSUB);
+        send_iq(session, "set", &format!("news@{REMOTE}"), &request);
+    };
+    let arrives = |session: &Actor<'_>, sender: &str, content: &str| {
+        let addresses = format!("from='{sender}@{REMOTE}' to='ann@example.com'");
+        world.remote_sends(&format!("<message type='headline' {addresses}>{content}{}</message>", body()));
+        has_received(session, TEXT)
+    };
+    let event = format!("<event xmlns='{}'><items node='sport'/></event>", ns::PUBSUB_EVENT);
+    let ann = world.connect_available("ann@example.com/pc");
+    assert!(!arrives(&ann, "news", &event));
+    request(&ann, "subscribe", "sport");
+    request(&ann, "subscribe", "weather");
+    ann.disconnects();
+
+    let ann = world.connect_available("ann@example.com/phone");
+    assert!(arrives(&ann, "news", &event));
+    assert!(!arrives(&ann, "news", ""));
+    assert!(!arrives(&ann, "eve", &event));
+    request(&ann, "unsubscribe", "weather");
+    assert!(arrives(&ann, "news", &event));
+    request(&ann, "unsubscribe", "sport");
+    assert!(!arrives(&ann, "news", &event));
+}
+
+#[test]
+fn account_at_its_limit_can_subscribe_to_an_open_node() {
+    let mut scene = Scene::new(ACTOR_HOST);
+    let service = format!("pubsub.{ACTOR_HOST}");
+    let item = publish_xml("news", "1", "<note xmlns='urn:example:note'/>", "access_model=open");
+    send_iq(&scene.computer(), "set", &service, &item);
+    Guard::NewAccount.apply(&mut scene);
+    let request = format!("<pubsub xmlns='{}'><subscribe node='news' jid='{ACTOR}'/></pubsub>", ns::PUBSUB);
+    scene.world.forget_received();
+    send_iq(&scene.actor(), "set", &service, &request);
+    assert!(has_received(&scene.actor(), "subscription='subscribed'"));
+}
+
+#[test]
 fn contact_whom_the_user_blocks_gets_no_personal_events() {
     for guard in [Guard::Block, Guard::BlockUnderActiveList, Guard::ActiveList, Guard::SparkBlock] {
         let mut scene = Scene::new(ACTOR_HOST);

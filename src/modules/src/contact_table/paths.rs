@@ -183,6 +183,11 @@ fn request_voice(scene: &Scene) {
     send_message(&scene.actor(), "normal", &targets_room(scene), &form);
 }
 
+fn request_membership(scene: &Scene) {
+    let form = form_xml("", &format!("FORM_TYPE={} muc#register_roomnick=M", ns::MUC_REGISTRATION_FORM));
+    send_iq(&scene.actor(), "set", &targets_room(scene), &format!("<query xmlns='{}'>{form}</query>", ns::REGISTER));
+}
+
 fn write_privately(scene: &Scene) {
     send_message(&scene.actor(), "chat", &format!("{}/A", targets_room(scene)), &body());
 }
@@ -240,7 +245,10 @@ fn paths_through_rooms() -> Vec<Path> {
                 create_room(&scene.computer(), &targets_room(scene), "A", "muc#roomconfig_moderatedroom=1");
                 join(&scene.actor(), &targets_room(scene), "M");
             })
-            .except(&[Strangers, NewAccount], "the target moderates the room, and can remove the actor"),
+            .except(&[Strangers], "the target moderates the room, and can remove the actor"),
+        Path { marker: "muc#register_allow", ..Path::new("request for membership", request_membership) }
+            .after(|scene| create_room(&scene.computer(), &targets_room(scene), "A", "muc#roomconfig_moderatedroom=1"))
+            .except(&[Strangers], "the target owns the room, and can ban the actor"),
         Path::new("private message to an occupant", write_privately)
             .after(meet_in_targets_room)
             .except(&[Strangers], "the target has joined"),
@@ -311,6 +319,16 @@ fn paths_through_nodes() -> Vec<Path> {
         Path::new("event of a node", |scene| publish(&scene.actor(), &pubsub_at(scene.target_host)))
             .after(|scene| subscribe_to_own_node(scene, ""))
             .by_the_targets_choice(),
+        Path::new("event of a personal node", |scene| publish(&scene.actor(), ""))
+            .after(|scene| {
+                create_node(&scene.actor(), "", "access_model=open");
+                subscribe_to_node(&scene.computer(), ACTOR, &scene.target);
+            })
+            .by_the_targets_choice(),
+        Path::new("forged event of a personal node", |scene| {
+            let event = format!("<event xmlns='{}'><items node='{NODE}'/></event>{}", ns::PUBSUB_EVENT, body());
+            send_message(&scene.actor(), "headline", &scene.target, &event);
+        }),
         Path::new("stored event of a node", |scene| publish(&scene.actor(), &pubsub_at(scene.target_host)))
             .after(|scene| subscribe_to_own_node(scene, "notification_type=normal"))
             .by_the_targets_choice(),
@@ -324,8 +342,7 @@ fn paths_through_nodes() -> Vec<Path> {
         .by_the_targets_choice()
         .except(&[SharedList], "the list keeps a user from publishing, and the item is older"),
         Path { marker: ACTOR, ..Path::new("request to subscribe to a node", ask_to_subscribe) }
-            .after(|scene| create_node(&scene.computer(), &pubsub_at(scene.target_host), "access_model=authorize"))
-            .except(&[NewAccount], "the actor's shard does not know a node's owners, who have asked for such requests"),
+            .after(|scene| create_node(&scene.computer(), &pubsub_at(scene.target_host), "access_model=authorize")),
         Path { marker: ACTOR, ..Path::new("request to subscribe to a personal node", ask_for_personal_node) }
             .after(|scene| create_node(&scene.computer(), "", "access_model=authorize")),
         Path::new("personal event", |scene| {

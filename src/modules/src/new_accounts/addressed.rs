@@ -2,12 +2,14 @@
 
 use vesta_engine::DomainKind;
 use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::muc::user::User;
-use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use crate::entity::payload_of;
 use crate::named_users::named_users;
 use crate::strangers::has_directed_presence;
+use crate::xep0060_pubsub::node_address;
 
 /// Whether a client may show a stanza of this type to its user, or a service may act on it.
 pub(super) fn may_be_shown(stanza: &Envelope) -> bool {
@@ -26,8 +28,39 @@ pub(super) fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<
     let through_service = named_users(stanza).into_iter().map(|it| Jid::from(it.to_bare()));
     let mut people = Vec::from_iter(through_service.chain(declined_inviter(stanza)));
     people.extend(stanza.to.as_ref().and_then(|to| counted_recipient(context, stanza, to)));
+    people.extend(room_asked_for_rights(stanza));
     people.retain(|it| it.local().is_some() && it.bare_str() != context.account.jid.as_str());
     people
+}
+
+/// The room that a stanza asks for voice or membership. Its moderators get the request, and count as one person.
+fn room_asked_for_rights(stanza: &Envelope) -> Option<Jid> {
+    let room = stanza.to.as_ref().filter(|to| !to.is_full())?;
+    let is_request = match stanza.kind {
+        StanzaType::Message(MessageType::Normal | MessageType::Chat | MessageType::Headline) => {
+            let form = form_in(&stanza.to_element().ok()?)?;
+            // A moderator's answer has the same form type, and a field of its own.
+            form.form_type() == Some(ns::MUC_REQUEST_FORM) && form.field("muc#request_allow").is_none()
+        }
+        StanzaType::Iq(IqType::Set) => form_in(&payload_of(stanza)?)?.form_type() == Some(ns::MUC_REGISTRATION_FORM),
+        _ => false,
+    };
+    if is_request { Some(room.clone()) } else { None }
+}
+
+fn form_in(parent: &Element) -> Option<Form> {
+    Form::parse(parent.child(ns::DATA_FORMS, "x")?).ok()
+}
+
+/// The node of a local pubsub service to which a stanza subscribes, by its internal JID.
+pub(super) fn subscribed_service_node(context: &Context<'_>, stanza: &Envelope) -> Option<BareJid> {
+    let service = stanza.to.as_ref()?;
+    if stanza.kind != StanzaType::Iq(IqType::Set) || context.domain_kind(service.domain()) != Some(DomainKind::Service)
+    {
+        return None;
+    }
+    let pubsub = payload_of(stanza)?;
+    node_address(&service.to_bare(), pubsub.child(ns::PUBSUB, "subscribe")?.attribute("node")?)
 }
 
 /// The recipient of a decline that has a text. A room passes on a decline from anybody.

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
-use vesta_engine::StoreError;
 use vesta_engine::catalog::{CatalogEntry, CatalogQuery, CatalogRow, StaleValue};
 use vesta_engine::hooks::Context;
+use vesta_engine::{Store, StoreError};
 use vesta_management::list::fold;
+use vesta_xmpp::BareJid;
 
 use super::access::{Access, AccessModel, read_access};
 use super::node::{Member, NODES_KEY, Node};
@@ -46,6 +47,12 @@ fn may_discover(member: &Member, model: AccessModel) -> bool {
 fn parse_node(value: &[u8]) -> Result<Option<(String, Node)>, StoreError> {
     let list = parse_stored_xml(value)?;
     list.children().next().map(Node::parse).transpose()
+}
+
+/// Whether the service's node with this internal JID exists, and asks its owners to approve subscriptions.
+pub(crate) async fn needs_approval(store: &dyn Store, node: &BareJid) -> Result<bool, StoreError> {
+    let Some(value) = store.data(node, NODES_KEY).await? else { return Ok(false) };
+    Ok(parse_node(&value)?.is_some_and(|(_, node)| node.options.access_model() == AccessModel::Authorize))
 }
 
 fn entry(name: String, node: &Node) -> CatalogEntry {

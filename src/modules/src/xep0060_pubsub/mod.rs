@@ -59,6 +59,7 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::entity;
 use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
+pub(crate) use directory::needs_approval;
 pub(crate) use discovery::FEATURES;
 pub(crate) use errors::presence_subscription_required;
 pub use items::Item;

@@ -210,6 +210,7 @@ const EXCLUDED: &[(&str, &[&str])] = &[
             "value inbox-timeline",
             "value invitation",
             "value mucsub-config-changed",
+            "value remote-subscriptions",
             "value peer-queue",
             "value privacy-lists:group:",
             "value push-token-",
