@@ -76,6 +76,7 @@ impl Admin {
         admin.router.spawn(services::audit::record_automatic_resharding(admin.clone()));
         admin.router.spawn(services::audit::maintain(admin.clone()));
         admin.router.spawn(services::access::locks::end_expired_locks(admin.clone()));
+        admin.router.spawn(services::access::tokens::end_setup_links(admin.clone()));
         admin.router.spawn(services::domains::suspension::end_sessions_periodically(admin.clone()));
         admin.router.spawn(services::domains::deletion::complete_unfinished(admin.clone()));
         services::jobs::start(&admin);

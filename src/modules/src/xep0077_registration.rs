@@ -216,14 +216,18 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
 
 /// Whether the user may remove the account. One with a privilege or a role may not, because that user may be the last
 /// administrator. Nor may a provider's user, whose next login would create the account again, outside the groups that
-/// restrict it.
+/// restrict it. Nor may a member of a group that a filter rule restricts.
 async fn may_remove_itself(context: &Context<'_>) -> Result<bool, StanzaError> {
     let access = context.store().access(&context.account.jid).await?.unwrap_or_default();
     let has_rights = context.is_privileged() || access.has_role;
     // Certificates and Kerberos create accounts without owning them.
     let has_only_providers = !access.has_password && !access.provider_links.is_empty();
     let is_from_provider = access.is_external() || has_only_providers;
-    Ok(!has_rights && !is_from_provider)
+    let is_restricted = match context.hooks.rights_lookup() {
+        Some(lookup) => lookup.is_restricted_by_group(&context.account.jid).await?,
+        None => false,
+    };
+    Ok(!has_rights && !is_from_provider && !is_restricted)
 }
 
 async fn remove_own_account(context: &mut Context<'_>) -> IqAnswer {

@@ -32,6 +32,18 @@ impl std::ops::Deref for TakeoverPermit {
     }
 }
 
+impl Grant {
+    /// The role at `host` whose rights are equivalent to the privilege.
+    pub(crate) fn of_privilege(privilege: Privilege, host: &str) -> Self {
+        let role = match privilege {
+            Privilege::UserManager => Role::UserManager,
+            Privilege::Operator => Role::Operator,
+            _ => Role::Administrator,
+        };
+        Self { role, domain: Some(host.to_owned()) }
+    }
+}
+
 impl Admin {
     /// Fails if the account has rights that the caller lacks, and that this use would expose.
     pub(crate) async fn check_account_use(&self, caller: &Caller, account: &BareJid, usage: AccountUse) -> Result<()> {
@@ -84,13 +96,9 @@ impl Admin {
         let exposes_reports = matches!(usage, AccountUse::ReadContent | AccountUse::TakeOver);
         let mut grants = Vec::new();
         for (host, privilege) in self.router.engine().privileges(account) {
-            let role = match privilege {
-                Privilege::UserManager => Role::UserManager,
-                Privilege::Operator => Role::Operator,
-                Privilege::Reports if !exposes_reports => continue,
-                _ => Role::Administrator,
-            };
-            grants.push(Grant { role, domain: Some(host.clone()) });
+            if exposes_reports || *privilege != Privilege::Reports {
+                grants.push(Grant::of_privilege(*privilege, host));
+            }
         }
         grants
     }

@@ -8,7 +8,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
-use vesta_engine::hooks::{AccountError, Hooks, NameGuard};
+use vesta_engine::hooks::{AccountError, Hooks, NameGuard, Privilege, RightsLookup};
 use vesta_engine::module::{Module, Spec};
 use vesta_engine::{DomainKind, Store, StoreError};
 use vesta_management::permit::NamePermit;
@@ -27,8 +27,8 @@ const RETIRED_KEY: &str = "retired-name";
 /// Keeps this router's concurrent removals from overwriting each other's changes to one list.
 static REWRITE_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// The module through which the engine reports released names. One instance serves all hosts, and is kept when the
-/// engine is replaced.
+/// The module through which the engine reports released names and looks up rights. One instance serves all hosts, and
+/// is kept when the engine is replaced.
 #[derive(Default)]
 pub struct ListedNames(OnceLock<Weak<Admin>>);
 
@@ -38,9 +38,9 @@ impl ListedNames {
         self.0.get_or_init(|| Arc::downgrade(admin));
     }
 
-    fn admin(&self) -> std::result::Result<Arc<Admin>, AccountError> {
+    fn admin(&self) -> std::result::Result<Arc<Admin>, StoreError> {
         let admin = self.0.get().and_then(Weak::upgrade);
-        admin.ok_or_else(|| StoreError::Unavailable("the router is starting or stopping".into()).into())
+        admin.ok_or_else(|| StoreError::Unavailable("the router is starting or stopping".into()))
     }
 }
 
@@ -54,12 +54,34 @@ impl Module for ListedNames {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.set_rights_lookup(self.clone());
         hooks.add_name_guard(self);
     }
 }
 
+fn to_store_error(error: Error) -> StoreError {
+    StoreError::Unavailable(error.to_string())
+}
+
 fn to_account_error(error: Error) -> AccountError {
-    StoreError::Unavailable(error.to_string()).into()
+    to_store_error(error).into()
+}
+
+#[async_trait]
+impl RightsLookup for ListedNames {
+    async fn has_role(
+        &self,
+        account: &BareJid,
+        host: &str,
+        privilege: Privilege,
+    ) -> std::result::Result<bool, StoreError> {
+        let grant = Grant::of_privilege(privilege, host);
+        self.admin()?.has_grant(account, &grant).await.map_err(to_store_error)
+    }
+
+    async fn is_restricted_by_group(&self, account: &BareJid) -> std::result::Result<bool, StoreError> {
+        super::plugins::is_restricted_by_group(&self.admin()?, account).await.map_err(to_store_error)
+    }
 }
 
 #[async_trait]

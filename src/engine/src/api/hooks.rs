@@ -41,6 +41,7 @@ use super::http::HttpHandler;
 pub use super::indexer::{ArchivedMessage, Indexer};
 pub use super::iq_handlers::{DeferredIq, Forbidden, IqAnswer, IqHandler, IqResponder, RegistrationHandler, Scope};
 pub(crate) use super::messaging::receive_signal;
+pub use super::rights::RightsLookup;
 use super::service::Service;
 pub use crate::data::errors::AccountError;
 use crate::data::host::Host;
@@ -255,6 +256,7 @@ pub struct Hooks {
     pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) name_guards: Vec<Arc<dyn NameGuard>>,
+    pub(crate) rights_lookup: Option<Arc<dyn RightsLookup>>,
     pub(crate) archive_retention_ms: Option<u64>,
     keeps_all_messages: bool,
 }

@@ -12,6 +12,7 @@
 //! - `deployment`: the virtual hosts with their hooks
 //! - `former_names`: the archive ids of a renamed account
 //! - `account_limits`: the limits that an operator has set for one account
+//! - `rights`: looks up an account's roles and restrictions
 //! - `features`: the features that wait for the end of a rolling upgrade
 //! - `feed`: delivers the feed messages that a subscriber has missed
 //! - `message_events`: reports accepted messages to webhooks
@@ -38,6 +39,7 @@ mod iq_handlers;
 mod message_events;
 mod messaging;
 pub mod module;
+mod rights;
 pub mod service;
 mod stored_keys;
 pub(crate) mod suspension;

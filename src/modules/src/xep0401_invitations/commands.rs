@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::catalog::CatalogQuery;
 use vesta_management::Role::{Administrator, UserManager};
-use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
+use vesta_management::coded::{ErrorKind, Result, no_domain, none_if_not_found};
 use vesta_management::list::{Listing, Page};
 use vesta_management::permit::NamePermit;
 use vesta_management::personal_data::{AccountData, Erasure};
@@ -91,7 +91,10 @@ async fn list_invitations(
     call: CommandContext,
     ListInvitations { domain, listing }: ListInvitations,
 ) -> Result<Page<Invitation>> {
-    list::page(&call, &service(&call, domain.as_str())?, &listing).await
+    let service = service(&call, domain.as_str())?;
+    let engine = call.engine();
+    let hooks = engine.hooks(domain.as_str()).ok_or_else(|| no_domain(domain.as_str()))?;
+    list::page(&call, hooks, &service, &listing).await
 }
 
 #[derive(Deserialize, JsonSchema)]

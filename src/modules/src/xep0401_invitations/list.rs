@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use vesta_engine::catalog::CatalogQuery;
+use vesta_engine::hooks::Hooks;
 use vesta_management::CommandContext;
 use vesta_management::coded::Result;
 use vesta_management::list::{Listing, Page};
@@ -35,12 +36,17 @@ fn row(requests::Invitation { id, expires, terms, .. }: requests::Invitation) ->
 
 /// A page of the open invitations. A sorted list without a search is read from the catalog. Any other list is cut from
 /// all invitations, and without a search or a limit the page has them all.
-pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Listing) -> Result<Page<Invitation>> {
+pub(super) async fn page(
+    call: &CommandContext,
+    hooks: &Hooks,
+    service: &BareJid,
+    listing: &Listing,
+) -> Result<Page<Invitation>> {
     let order = listing.sorted_field::<Invitation>()?.and_then(|field| ORDERS.iter().position(|it| *it == field));
     if let Some(order) = order
         && !has_search(listing)
     {
-        return catalog_page(call, service, listing, order).await;
+        return catalog_page(call, hooks, service, listing, order).await;
     }
     let all = call.request(service, List {}).await?.invitations.into_iter().map(row);
     if has_search(listing) {
@@ -54,6 +60,7 @@ pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Lis
 /// that can no longer be used.
 async fn catalog_page(
     call: &CommandContext,
+    hooks: &Hooks,
     service: &BareJid,
     listing: &Listing,
     order: usize,
@@ -73,7 +80,7 @@ async fn catalog_page(
             positions.insert(invitation.id.clone(), entry.position);
             found.push(invitation);
         }
-        let (usable, _) = partition_usable(call.database(), call.now(), found).await?;
+        let (usable, _) = partition_usable(call.database(), hooks, call.now(), found).await?;
         items.extend(usable.into_iter().map(row));
         let Some(last) = last else { break };
         query.bound = Some(if query.descending { last } else { successor(&last) });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::hooks::{AccountError, Context, Hooks, IqAnswer, Privilege};
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
@@ -56,15 +56,21 @@ pub(super) fn is_unexpired(now: Timestamp, invitation: &Invitation) -> bool {
     DateTime::parse(&invitation.expires).is_some_and(|expires| expires > DateTime::from_unix_ms(now.0))
 }
 
-/// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The
-/// administrator may belong to another host.
-async fn has_valid_issuer(store: &dyn Store, terms: &Terms) -> Result<bool, StoreError> {
+/// Whether the issuing administrator still has the role to issue the invitation at the host of `hooks`, and whether
+/// that administrator's logins and API token have not been revoked. The administrator may belong to another host.
+async fn has_valid_issuer(store: &dyn Store, hooks: &Hooks, terms: &Terms) -> Result<bool, StoreError> {
     if let Some(hash) = &terms.api_token
         && !store.has_api_token(hash).await?
     {
         return Ok(false);
     }
     let Some(issuer) = &terms.issuer else { return Ok(true) };
+    let role = if terms.assigns_name { Privilege::Administrator } else { Privilege::UserManager };
+    if let Some(lookup) = hooks.rights_lookup()
+        && !lookup.has_role(issuer, &hooks.host().domain, role).await?
+    {
+        return Ok(false);
+    }
     let issued = terms.generation.map(CredentialGeneration);
     Ok(store.access(issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
 }
@@ -72,6 +78,7 @@ async fn has_valid_issuer(store: &dyn Store, terms: &Terms) -> Result<bool, Stor
 /// Splits invitations into usable ones and those that have expired or whose issuer is no longer valid.
 pub(super) async fn partition_usable(
     store: &dyn Store,
+    hooks: &Hooks,
     now: Timestamp,
     invitations: Vec<Invitation>,
 ) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
@@ -81,9 +88,10 @@ pub(super) async fn partition_usable(
     let mut issuers = BTreeMap::new();
     for invitation in invitations {
         let terms = &invitation.terms;
-        let is_valid = match issuers.entry((terms.issuer.clone(), terms.generation, terms.api_token.clone())) {
+        let issuer = (terms.issuer.clone(), terms.generation, terms.api_token.clone(), terms.assigns_name);
+        let is_valid = match issuers.entry(issuer) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(new) => *new.insert(has_valid_issuer(store, terms).await?),
+            Entry::Vacant(new) => *new.insert(has_valid_issuer(store, hooks, terms).await?),
         };
         if is_valid && is_unexpired(now, &invitation) {
             usable.push(invitation);
@@ -119,7 +127,7 @@ async fn load(
         None => store.data_with_prefix(service, KEY_PREFIX).await?,
     };
     let invitations = values.iter().map(|(_, value)| decode_stored(value)).collect::<Result<_, StoreError>>()?;
-    partition_usable(store, context.now(), invitations).await
+    partition_usable(store, context.hooks, context.now(), invitations).await
 }
 
 impl Invitations {
@@ -179,7 +187,7 @@ async fn use_invitation(module: &Invitations, context: &Context<'_>, request: To
     let mut invitation: Invitation = decode_stored(&value.ok_or(Condition::ItemNotFound)?)?;
     let terms = &invitation.terms;
     let claimed = invitation.claimed.as_ref().filter(|name| !name.is_empty());
-    if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), terms).await? {
+    if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), context.hooks, terms).await? {
         return Err(Condition::ItemNotFound.into());
     }
     let allows_account = module.still_allows_account(terms);

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, PASSWORD, SingleServer};
 
-use super::{ApiClient, server_options};
-use crate::fixtures::run_ctl;
+use super::{ApiClient, console_url, http_client, server_options};
+use crate::fixtures::{ctl_json, restart, run_ctl};
+use crate::tenants::console::Console;
+use crate::web::listener_address;
 
 const ANN: &str = "ann@vesta.example";
 
@@ -38,6 +40,71 @@ async fn invitation_ends_with_its_api_token() {
     assert_eq!(root.get_field_values(&list, "id").await.len(), 1);
     run_ctl(&server.endpoints, &format!("token revoke {}", token["id"].as_str().unwrap())).await;
     assert!(root.get_field_values(&list, "id").await.is_empty());
+}
+
+/// Replaces `administration.admins` in the configuration file, and restarts the server.
+async fn restart_with_admins(server: &mut SingleServer, admins: &[&str]) {
+    let path = server.directory().join("vesta.toml");
+    let mut file: toml::Table = std::fs::read_to_string(&path).expect("a file").parse().expect("TOML");
+    file["administration"]["admins"] = admins.to_vec().into();
+    std::fs::write(path, file.to_string()).expect("a writable file");
+    restart(server).await;
+}
+
+/// The parameter `token` of the first link in the text that has one.
+fn token_in(text: &str) -> &str {
+    let (_, rest) = text.split_once("token=").unwrap_or_else(|| panic!("no link in {text}"));
+    rest.split(|it: char| !it.is_ascii_alphanumeric() && !"-_".contains(it)).next().expect("a token")
+}
+
+async fn opens(url: String) -> bool {
+    http_client().get(url).send().await.expect("a response").status() == 200
+}
+
+#[tokio::test]
+async fn links_end_when_their_issuer_leaves_the_list_of_administrators() {
+    let settings = format!(
+        "administration.admins = ['{ANN}']
+        modules.invitations.accounts = 'administrators'
+        web.http = ['127.0.0.1:0']
+        web.public_url = 'https://chat.vesta.example'"
+    );
+    let mut server = SingleServer::start_with(&server_options(&settings)).await;
+    let ben = format!("ben@{DOMAIN}");
+    server.endpoints.add_user(ANN).await;
+    server.endpoints.add_user(&ben).await;
+    let console = Console::log_in(console_url(&server.process), ANN).await.unwrap();
+    let invitation = console.submit("invite.create", &[("invited", DOMAIN)]).await.text().await.unwrap();
+    let reset_link = console.submit("user.reset-link", &[("account", &ben)]).await.text().await.unwrap();
+    let pages = [
+        format!("invite?domain={DOMAIN}&token={}", token_in(&invitation)),
+        format!("reset?token={}", token_in(&reset_link)),
+    ];
+
+    for (admins, is_valid) in [([ANN], true), (["cat@vesta.example"], false)] {
+        restart_with_admins(&mut server, &admins).await;
+        let address = listener_address(&mut server.process, "http").await;
+        for page in &pages {
+            assert_eq!(opens(format!("http://{address}/account/{page}")).await, is_valid, "{page}");
+        }
+        let root = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+        for query in ["", "?sort=expires"] {
+            let listed = root.get_field_values(&format!("/domains/{DOMAIN}/invitations{query}"), "id").await;
+            assert_eq!(listed.len(), usize::from(is_valid), "{query}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn setup_link_does_not_work_again_when_the_list_of_administrators_is_emptied() {
+    let mut server = SingleServer::start_with(&server_options("administration.admins = []")).await;
+    let output = ctl_json(&server.endpoints, "console setup").await.to_string();
+    let page = format!("/setup?token={}", token_in(&output));
+    assert!(opens(console_url(&server.process) + &page).await);
+    for admins in [&[ANN][..], &[]] {
+        restart_with_admins(&mut server, admins).await;
+        assert!(!opens(console_url(&server.process) + &page).await, "{admins:?}");
+    }
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use crate::administration::{console_url, server_options};
 use crate::fixtures::run_ctl;
 
 /// An administrator's browser.
-struct Console {
+pub struct Console {
     url: String,
     cookie: String,
     http: reqwest::Client,
@@ -16,7 +16,7 @@ struct Console {
 
 impl Console {
     /// `None` if the login is refused.
-    async fn log_in(url: String, account: &str) -> Option<Self> {
+    pub async fn log_in(url: String, account: &str) -> Option<Self> {
         let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
         let mut console = Self { url, cookie: String::new(), http: http.build().expect("a client") };
         let response = console.post("/login", &[("account", account), ("password", PASSWORD)]).await;
@@ -46,9 +46,15 @@ impl Console {
     async fn run(&self, command: &str, domain: &str) -> Response {
         let page = self.text(&format!("/domain?domain={domain}")).await;
         assert!(page.contains(&format!("{command}?")), "{command} is not offered");
-        let form = self.text(&format!("/run/{command}?name={domain}")).await;
+        self.submit(command, &[("name", domain)]).await
+    }
+
+    /// Opens a command's form, and submits it with these fields.
+    pub async fn submit(&self, command: &str, fields: &[(&str, &str)]) -> Response {
+        let path = format!("/run/{command}");
+        let form = self.text(&path).await;
         let csrf = &form.split_once("name=\"_csrf\" value=\"").expect("a form").1[..64];
-        self.post(&format!("/run/{command}"), &[("_csrf", csrf), ("name", domain)]).await
+        self.post(&path, &[&[("_csrf", csrf)], fields].concat()).await
     }
 }
 
@@ -75,6 +81,8 @@ async fn operator_isolates_suspends_and_deletes_a_domain_in_the_console() {
     assert_eq!(tenant.get("/users").await.status(), 200);
     assert!(operator.run("domain.suspend", DOMAIN).await.text().await.unwrap().contains("Your own account is in"));
 
+    let mistyped = operator.submit("domain.delete", &[("name", DOMAIN), ("_confirm.name", TENANT)]).await;
+    assert!(mistyped.text().await.unwrap().contains("The typed name does not match."));
     operator.run("domain.delete", TENANT).await;
     assert!(!run_ctl(&server.endpoints, "domain list").await.contains(TENANT));
 }

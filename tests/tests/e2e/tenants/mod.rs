@@ -1,6 +1,6 @@
 //! Tests what an operator does with a whole domain: isolating, suspending and deleting it.
 
-mod console;
+pub mod console;
 mod database;
 pub mod deletion;
 mod isolation;

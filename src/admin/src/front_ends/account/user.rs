@@ -9,7 +9,7 @@ use super::error::{PageError, PageResult};
 use super::visit::Visit;
 use crate::command_registry::{Caller, Grant, Role};
 use crate::error::ErrorKind;
-use crate::services::audit;
+use crate::services::{audit, plugins};
 use crate::state::account_pages::HostPolicy;
 use crate::support::crypto::digest;
 use crate::types::now;
@@ -26,6 +26,8 @@ pub(super) struct User {
     pub(super) is_external: bool,
     /// Whether the account has a role, or rights from the configuration.
     has_rights: bool,
+    /// Whether a filter rule restricts one of the account's groups.
+    is_restricted: bool,
     /// The time of an external user's single sign-on.
     signed_on_at: Option<u64>,
     csrf_token: String,
@@ -60,7 +62,8 @@ impl User {
         let is_external = !admin.manages_password(&account, &access);
         let signed_on_at = if is_external { session.signed_on_at } else { None };
         let has_rights = access.has_role || admin.router.engine().is_privileged(&account);
-        Ok(Self { account, access, policy, is_external, has_rights, signed_on_at, csrf_token })
+        let is_restricted = plugins::is_restricted_by_group(admin, &account).await?;
+        Ok(Self { account, access, policy, is_external, has_rights, is_restricted, signed_on_at, csrf_token })
     }
 
     pub(super) fn can_change_password(&self) -> bool {
@@ -68,9 +71,9 @@ impl User {
     }
 
     /// An external user cannot delete the account, because the next login would create it again. A user with rights
-    /// cannot either, because that user may be the last administrator.
+    /// cannot either, because that user may be the last administrator. A restricted user would shed the rule.
     pub(super) fn can_delete_account(&self) -> bool {
-        self.policy.allows_removal && !self.is_external && !self.has_rights
+        self.policy.allows_removal && !self.is_external && !self.has_rights && !self.is_restricted
     }
 
     fn must_sign_on_again(&self) -> bool {

@@ -86,6 +86,17 @@ impl Admin {
         Ok(granted.map(|assignment| assignment.grant))
     }
 
+    /// Whether the account has a role that covers `grant`. A role from single sign-on counts, because this decides
+    /// whether the links that the account has issued in the console still work.
+    pub(crate) async fn has_grant(&self, account: &BareJid, grant: &Grant) -> Result<bool> {
+        if self.config.admins.contains(account) {
+            return Ok(true);
+        }
+        let any_domain = "";
+        let assignments = self.roles(Some(account), any_domain).await?;
+        Ok(assignments.iter().any(|assignment| assignment.grant.covers(grant)))
+    }
+
     /// Whether the account's virtual host has enabled the authentication provider `provider`.
     pub(super) fn has_provider(&self, account: &BareJid, provider: &str) -> bool {
         self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))

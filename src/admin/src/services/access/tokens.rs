@@ -4,6 +4,9 @@
 //! login, the parent is the account in its current credential generation, which ends when the account's logins are
 //! revoked. For a secret created with a token, the parent is that token.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use vesta_identity::oidc;
 use vesta_storage::roles::StoredRole;
 use vesta_storage::tokens::StoredToken;
@@ -24,6 +27,7 @@ pub(super) const SESSION_IDLE_TIMEOUT_MS: u64 = 30 * 60 * 1000;
 const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 /// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
 const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
+const SETUP_LINKS_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 pub(super) fn expired_error() -> crate::error::Error {
     failure!(Unauthenticated, "authentication-required", "the token or session is missing, invalid or expired")
@@ -93,6 +97,14 @@ impl Admin {
             next_ancestor = ancestor.parent;
         }
         Err(expired_error())
+    }
+
+    /// Fails if the token belongs to an account that has lost the token's role. A role from the configuration ends
+    /// without a new credential generation.
+    pub(super) async fn require_role_of_owner(&self, token: &StoredToken) -> Result<()> {
+        let Some(account) = &token.account else { return Ok(()) };
+        let grant = Grant::from_stored(&token.role)?;
+        if self.has_grant(account, &grant).await? { Ok(()) } else { Err(expired_error()) }
     }
 
     pub(super) async fn update_last_used(&self, token: &StoredToken) -> Result<()> {
@@ -207,7 +219,20 @@ impl Admin {
     /// Fails unless the set-up link is valid. A link only creates the first administrator, so it expires once there is
     /// one.
     pub(crate) async fn check_setup_token(&self, secret: &str) -> Result<()> {
-        self.find_valid_token("setup", secret).await?;
+        let (token, _) = self.find_valid_token("setup", secret).await?;
+        self.require_role_of_owner(&token).await?;
         if self.has_administrator().await? { Err(expired_error()) } else { Ok(()) }
+    }
+}
+
+/// Deletes the set-up links if the configuration names an administrator. They would otherwise work again if that name
+/// were taken off the list.
+pub(crate) async fn end_setup_links(admin: Arc<Admin>) {
+    if admin.config.admins.is_empty() {
+        return;
+    }
+    while let Err(error) = admin.store.delete_setup_tokens().await {
+        tracing::debug!(%error, "cannot delete the set-up links; retrying");
+        tokio::time::sleep(SETUP_LINKS_RETRY_PAUSE).await;
     }
 }

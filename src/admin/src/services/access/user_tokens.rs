@@ -168,6 +168,10 @@ impl Admin {
     /// Looks up a reset link without using it.
     pub(crate) async fn reset_link(&self, secret: &str) -> Result<ResetLink> {
         let (account, token) = self.find_user_token(RESET_KIND, secret).await?;
+        if let Some(parent) = &token.parent {
+            let issuer = self.store.token(parent).await?.ok_or_else(expired_error)?;
+            self.require_role_of_owner(&issuer).await?;
+        }
         let fingerprint = self.reset_fingerprint(&account).await?;
         // The token's name is the fingerprint. For a link by email, a space and the address's digest follow.
         let rest = token.name.strip_prefix(&fingerprint).ok_or_else(expired_error)?;

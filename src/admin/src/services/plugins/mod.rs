@@ -20,7 +20,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use self::webhooks::{Queue, Wakers};
 use crate::error::{Result, none_if_not_found};
-use crate::state::Admin;
+use crate::state::{Admin, account_lists};
 use crate::types::Domain;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -125,16 +125,35 @@ async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<Has
     let call = admin.unrestricted_module_call();
     let mut all = HashMap::new();
     for key in groups {
-        if let Some((name, domain)) = key.rsplit_once('@')
-            && let Ok(domain) = BareJid::parse(domain)
+        if let Some(group) = parse_group(key)
+            && let Some(current) = none_if_not_found(group.current(&call).await)?
         {
-            let group = Group { domain: Domain(domain), name: name.into() };
-            if let Some(current) = none_if_not_found(group.current(&call).await)? {
-                all.insert(key.clone(), current);
-            }
+            all.insert(key.clone(), current);
         }
     }
     Ok(all)
+}
+
+/// Parses `NAME@DOMAIN`.
+fn parse_group(key: &str) -> Option<Group> {
+    let (name, domain) = key.rsplit_once('@')?;
+    let domain = BareJid::parse(domain).ok()?;
+    Some(Group { domain: Domain(domain), name: name.into() })
+}
+
+/// Whether an enabled rule restricts the account through a group that a new account of its name would not be in. It
+/// reads the current members, because the hub's copy is some seconds old.
+pub(crate) async fn is_restricted_by_group(admin: &Arc<Admin>, account: &BareJid) -> Result<bool> {
+    let call = admin.unrestricted_module_call();
+    let mut config = admin.configuration.plugins();
+    config.rules.retain(|rule| !account_lists::is_permissive(rule));
+    for group in config.referenced_groups().iter().filter_map(|key| parse_group(key)) {
+        let Some(current) = none_if_not_found(group.current(&call).await)? else { continue };
+        if current.members.contains(account.as_str()) && !group.has_all_accounts(&call).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Routes the stanzas that plug-ins and rules send.

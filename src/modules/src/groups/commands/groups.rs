@@ -280,9 +280,17 @@ impl Group {
         self.change_members(call, Request::Add, Vec::from_iter(desired_members - &existing)).await
     }
 
+    /// Whether the group always contains every account of its domain.
+    ///
+    /// # Errors
+    /// The domain is unknown, or the database is unavailable.
+    pub async fn has_all_accounts(&self, call: &CommandContext) -> Result<bool> {
+        all_accounts::is_marked(call, &self.address(call)?).await
+    }
+
     /// Fails if the group always contains every account, so that its members cannot be chosen.
     async fn require_listed_members(&self, call: &CommandContext) -> Result<()> {
-        if all_accounts::is_marked(call, &self.address(call)?).await? {
+        if self.has_all_accounts(call).await? {
             return Err(failure!(
                 Conflict,
                 "group-has-all-accounts",

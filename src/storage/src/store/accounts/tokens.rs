@@ -122,6 +122,11 @@ impl SqlStore {
         self.query("DELETE FROM admin_tokens WHERE expires_at < $1", &[time.into()]).await.map(drop)
     }
 
+    /// Deletes the links that create the first administrator.
+    pub async fn delete_setup_tokens(&self) -> Result<(), StoreError> {
+        self.query("DELETE FROM admin_tokens WHERE kind = 'setup'", &[]).await.map(drop)
+    }
+
     /// Recursively deletes the tokens whose parent token no longer exists.
     pub async fn delete_orphaned_tokens(&self) -> Result<(), StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE parent IS NOT NULL \
