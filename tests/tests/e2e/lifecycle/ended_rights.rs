@@ -69,6 +69,56 @@ async fn former_administrator_leaves_closed_rooms_and_moderates_no_open_one() {
     assert!(occupants.contains("participant"), "{occupants}");
 }
 
+/// What can be the first thing that happens in a room after a change of its administrators.
+#[derive(Clone, Copy, Debug)]
+enum FirstEvent {
+    Message,
+    Subject,
+    Presence,
+    Affiliation,
+    GroupChange,
+    OwnArchiveQuery,
+    OwnMemberQuery,
+    OwnInboxQuery,
+}
+
+#[tokio::test]
+async fn former_administrator_sees_nothing_of_a_closed_rooms_first_event() {
+    use FirstEvent::{
+        Affiliation, GroupChange, Message, OwnArchiveQuery, OwnInboxQuery, OwnMemberQuery, Presence, Subject,
+    };
+
+    let site = Site::start().await;
+    let [mut ben] = site.occupants(ROOM, ["ben"]).await;
+    let mut ann = site.register("ann").await;
+    let newcomer = site.register("secret").await.jid;
+    site.ctl(&format!("group create {DOMAIN} Board")).await;
+    site.ctl(&format!("room group-affiliation {ROOM} Board member")).await;
+    let members = format!("<query xmlns='{}#admin'><item affiliation='member'/></query>", ns::MUC);
+    // The events that leave the word in the room's state come last.
+    for event in [OwnInboxQuery, Presence, GroupChange, Affiliation, OwnMemberQuery, Message, OwnArchiveQuery, Subject]
+    {
+        site.ctl(&format!("setting set modules.muc.administrators {ANN}")).await;
+        ann.join(ROOM, "ann").await;
+        assert!(ann.news().await.contains("code='110'"), "{event:?}");
+        site.ctl("setting reset modules.muc.administrators").await;
+
+        let mut seen = String::new();
+        match event {
+            Message => ben.write(ROOM, "secret").await,
+            Subject => ben.message("groupchat", ROOM, "subject", "<subject>secret</subject>").await,
+            Presence => ben.send(&format!("<presence to='{ROOM}/ben'><status>secret</status></presence>")).await,
+            Affiliation => _ = site.ctl(&format!("room affiliation {ROOM} secret@other.{DOMAIN} member")).await,
+            GroupChange => _ = site.ctl(&format!("group add {DOMAIN} Board {newcomer}")).await,
+            OwnArchiveQuery => seen = ann.archive(ROOM).await,
+            OwnMemberQuery => seen = ann.request("get", ROOM, &members).await,
+            OwnInboxQuery => seen = ann.inbox().await,
+        }
+        seen += &ann.news().await;
+        assert!(seen.contains("code='321'") && !seen.contains("secret"), "{event:?}: {seen}");
+    }
+}
+
 #[tokio::test]
 async fn user_who_is_no_longer_allowed_leaves_the_rooms() {
     let site = Site::start().await;
@@ -150,6 +200,36 @@ async fn ban_of_a_group_outlives_the_account_and_ends_with_the_membership() {
     site.ctl(&format!("group add {DOMAIN} Banned {ANN}")).await;
     assert!(ann.request("set", DOMAIN, REMOVE).await.contains("type='result'"));
     assert!(is_banned(&mut site.register("ann").await).await);
+}
+
+#[tokio::test]
+async fn member_of_a_group_that_a_rule_restricts_cannot_delete_the_account() {
+    let (server, mut browser) = Browser::with_server("modules.registration.enabled = true").await;
+    let access = &server.endpoints;
+    access.add_user(ANN).await;
+    for command in [
+        format!("group create {DOMAIN} Muted"),
+        format!("group add {DOMAIN} Muted {ANN}"),
+        format!("group create {DOMAIN} Everybody --all-accounts"),
+        format!("rule add everybody reject --pattern word --senders group:Everybody@{DOMAIN}"),
+        format!("rule add trusted allow --senders group:Muted@{DOMAIN}"),
+    ] {
+        run_ctl(access, &command).await;
+    }
+    let mut ann = TestClient::new_online("ann", access.client_config(ANN, 0)).await;
+    assert_eq!(browser.post("login", &format!("account=ann&password={PASSWORD}")).await.status(), 303);
+    let deletion = "delete&understood=1";
+    for action in ["reject", "drop", "mask", "report"] {
+        for field in ["senders", "recipients"] {
+            run_ctl(access, &format!("rule add muted {action} --pattern word --{field} group:Muted@{DOMAIN}")).await;
+            let answer = to_xml(&ann.send_iq("type='set'", REMOVE).await);
+            assert!(answer.contains("<not-allowed"), "{action} {field}: {answer}");
+            assert!(browser.text("data").await.contains("Ask an administrator"), "{action} {field}");
+            assert_eq!(browser.submit("data", deletion).await.status(), 403, "{action} {field}");
+            run_ctl(access, "rule remove muted").await;
+        }
+    }
+    assert_eq!(browser.submit("data", deletion).await.status(), 303);
 }
 
 #[tokio::test]

@@ -10,7 +10,9 @@ impl Room {
     /// administrator who could not join now.
     pub(crate) fn review_administrators(&mut self) -> Effects {
         let mut effects = Effects::default();
-        let outdated = Vec::from_iter(self.occupants().filter(|it| self.has_outdated_rank(it)).cloned());
+        let mut outdated = Vec::from_iter(self.occupants().filter(|it| self.has_outdated_rank(it)).cloned());
+        // Former administrators come first, so that they do not see the other changes with their old rank.
+        outdated.sort_by_key(|it| self.is_administrator(&it.jid));
         for mut occupant in outdated {
             let was_administrator = occupant.is_service_administrator;
             occupant.is_service_administrator = self.is_administrator(&occupant.jid);

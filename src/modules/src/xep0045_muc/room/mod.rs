@@ -95,6 +95,8 @@ pub(crate) struct Room {
     /// The cluster generation. A temporary room is discarded when the generation changes.
     cluster_generation: u64,
     administrators: Arc<[BareJid]>,
+    /// Whether somebody has been taken off `administrators` since the room last checked who may stay.
+    pub(super) has_former_administrators: bool,
     archive_ids: ArchiveIds,
     /// The id of the newest archived message; never 0. Joining sessions are given this id, so that they know which
     /// message precedes the next one that they receive.
@@ -290,6 +292,7 @@ impl Room {
             occupant_id_secret,
             cluster_generation: environment.cluster_generation,
             administrators: environment.administrators,
+            has_former_administrators: false,
             archive_ids: environment.archive_ids,
             newest_archive_id: 1,
             affiliates: BTreeMap::new(),
@@ -319,6 +322,7 @@ impl Room {
         subscriptions: subscription::Config,
     ) {
         if !Arc::ptr_eq(&self.administrators, administrators) {
+            self.has_former_administrators |= self.administrators.iter().any(|it| !administrators.contains(it));
             self.administrators = administrators.clone();
             self.subscribers.needs_review = true;
         }

@@ -24,14 +24,13 @@ impl MucService {
                 current.push((*affiliation, group));
             }
         }
-        let mut effects = room.apply_groups(current);
-        // A review also removes former administrators, and the users whom the host's address policies no longer admit.
-        if room.subscribers.needs_review {
-            effects = effects.merge(room.review_administrators());
-            effects = effects.merge(room.remove_unless(|user| context.admits(user)));
+        let mut effects = Effects::default();
+        // Former administrators leave first, because the groups' changes are announced to everybody in the room.
+        if std::mem::take(&mut room.has_former_administrators) {
+            effects = review_access(context, room, effects).await?;
         }
-        mucsub::requests::review(context, room, &mut effects).await?;
-        Ok(effects)
+        effects = effects.merge(room.apply_groups(current));
+        review_access(context, room, effects).await
     }
 
     /// Handles an administrator's or a group's request. Returns `None` if `payload` is not about groups.
@@ -83,4 +82,15 @@ impl MucService {
         effects.store_changes.push(GroupAffiliation { group: new, affiliation }.to_store_change());
         Ok(effects)
     }
+}
+
+/// If a review is due, adds the removal of those who may no longer be in the room to `effects`: former administrators,
+/// subscribers who have lost their affiliation, and the users whom the host's address policies no longer admit.
+async fn review_access(context: &Context<'_>, room: &mut Room, mut effects: Effects) -> Result<Effects, StanzaError> {
+    if room.subscribers.needs_review {
+        effects = effects.merge(room.review_administrators());
+        effects = effects.merge(room.remove_unless(|user| context.admits(user)));
+    }
+    mucsub::requests::review(context, room, &mut effects).await?;
+    Ok(effects)
 }
