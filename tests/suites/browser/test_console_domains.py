@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from company import Company
-from console import Console
+from console import Console, assert_accessible
 from harness import background, free_port, install
 from pki import Pki
 from playwright.sync_api import expect
@@ -64,6 +64,22 @@ def test_add_and_remove_a_domain(company, console):
     expect(console.main).not_to_contain_text("4096")
     console.run("Remove domain", notice="shop.localhost")
     assert company.api("GET /domains?search=shop")["total"] == 0
+
+
+@pytest.mark.extended
+def test_deleting_a_domain_needs_its_typed_name(company, console):
+    label = "Type the domain's name to confirm"
+    company.api("POST /domains", name="doomed.localhost")
+    console.go("Domains", "doomed.localhost", "Delete with all data")
+    expect(console.form.get_by_label(label)).to_be_empty()
+    assert_accessible(console.page)
+    for wrong in ["doomed", "capulet.test"]:
+        console.submit({label: wrong})
+        expect(console.error_of(label)).to_contain_text("does not match")
+    assert company.api("GET /domains?search=doomed")["total"] == 1
+    console.submit({label: "Doomed.localhost"}, "Deleted doomed.localhost")
+    assert company.api("GET /domains?search=doomed")["total"] == 0
+    assert company.api("GET /domains?search=capulet")["total"] == 1
 
 
 @pytest.mark.extended

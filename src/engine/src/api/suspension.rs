@@ -9,6 +9,9 @@ use crate::data::entity::RecordChange;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::StoreError;
 
+/// The text of the stanza errors and stream errors that a suspension causes.
+pub(crate) const SUSPENDED_TEXT: &str = "The domain is suspended.";
+
 /// What a suspended host does with a stanza for itself, an account or a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Treatment {
@@ -35,7 +38,7 @@ impl Treatment {
 }
 
 pub(crate) fn suspended_error() -> StanzaError {
-    StanzaError::new(Condition::ServiceUnavailable).with_text("The domain is suspended.")
+    StanzaError::new(Condition::ServiceUnavailable).with_text(SUSPENDED_TEXT)
 }
 
 impl Context<'_> {

@@ -245,7 +245,12 @@ async fn interrupted_deletion_keeps_the_domain_closed_and_continues_after_a_rest
     restart(&mut server).await;
     assert_eq!(ctl_json(endpoints, &format!("domain get {TENANT}")).await["state"], "deleting");
     assert!(site::try_login(endpoints, ANN).await.is_err());
-    for command in [format!("domain resume {TENANT}"), format!("group create {TENANT} late")] {
+    for command in [
+        format!("domain resume {TENANT}"),
+        format!("group create {TENANT} late"),
+        format!("domain add {TENANT}"),
+        format!("domain add rooms.{TENANT}"),
+    ] {
         assert!(refusal(endpoints, &command).await.contains("is being deleted"), "{command}");
     }
 

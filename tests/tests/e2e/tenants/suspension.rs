@@ -60,7 +60,8 @@ async fn assert_suspension_stops_and_keeps_everything(mut site: Site, router: &P
     assert_eq!(tenant.request(&format!("PUT {suspension}"), Value::Null).await.0, 403);
 
     operator.request_ok(&format!("PUT {suspension}"), Value::Null).await;
-    site.ann.receive_until_closed().await;
+    let stream_error = site.ann.wait_for("the stream error", |it| it.name() == "error").await;
+    assert!(to_xml(&stream_error).contains("The domain is suspended."), "{}", to_xml(&stream_error));
     let is_departure =
         |it: &vesta_xmpp::Element| it.attribute("from") == Some(&format!("{ROOM}/ann")) && it.name() == "presence";
     site.outsider.wait_for("Ann to leave the room", is_departure).await;

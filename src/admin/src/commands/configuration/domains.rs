@@ -13,10 +13,10 @@ use crate::commands::common::{domain_or_empty, require_all_domains};
 use crate::error::{Error, ErrorKind, Result, no_domain};
 use crate::services::domains::deletion::{self, Progress};
 use crate::services::domains::stored_data;
-use crate::services::domains::suspension::HostState;
+use crate::services::domains::suspension::{HostState, being_deleted};
 use crate::services::settings::with_changes;
 use crate::state::setting_details::{HIDDEN, is_secret_key, is_url_key};
-use crate::state::settings::{HOST_KEY, Setting, Source};
+use crate::state::settings::{DELETING_KEY, HOST_KEY, Setting, Source};
 use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, matches};
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -94,6 +94,7 @@ struct NewHost {
 }
 
 async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Saved<Host>> {
+    require_not_being_deleted(&call, name.as_str()).await?;
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(failure!(Conflict, "domain-exists", "{name} is served already, by {host}", name, host).at("name"));
     }
@@ -113,6 +114,16 @@ async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Sa
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
     let host = Host::new(&call, name.to_string(), Source::Database);
     Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
+}
+
+/// Fails if the domain, or the host whose service has that name, is being deleted.
+async fn require_not_being_deleted(call: &Call, name: &str) -> Result<()> {
+    let host = call.host_of(name).unwrap_or_else(|| name.to_owned());
+    let entries = call.load_setting_entries().await?;
+    if entries.iter().any(|entry| entry.key == DELETING_KEY && entry.scope == host) {
+        return Err(being_deleted(&host).at("name"));
+    }
+    Ok(())
 }
 
 /// Fails if writing or deleting these settings rows would give a virtual host the stored data of another host (threat

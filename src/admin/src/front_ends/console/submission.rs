@@ -8,6 +8,7 @@
 //! | `_suffix.NAME` | appended to each line without `@`, such as a domain or a unit |
 //! | `_existing.NAME` | each bare user name in the field must have an account |
 //! | `_email.NAME` | a changed value must be an email address |
+//! | `_confirm.NAME` | the text that the user must type into the field, such as the name of what is deleted |
 //! | `_key.NAME`, `_value.NAME` | the rows of a list of `KEY=VALUE` |
 //! | `_assignments` | the input that gets, as `NAME=VALUE`, each changed field that is no input itself |
 
@@ -27,6 +28,8 @@ pub(super) struct SubmittedField {
     suffix: String,
     must_exist: bool,
     is_email: bool,
+    /// The text that the user must type.
+    confirmation: Option<String>,
 }
 
 impl SubmittedField {
@@ -60,6 +63,10 @@ impl SubmittedField {
     fn is_bad_email(&self) -> bool {
         let text = self.text.trim();
         self.is_email && self.is_changed() && !text.is_empty() && text.parse::<lettre::Address>().is_err()
+    }
+
+    fn is_unconfirmed(&self) -> bool {
+        self.confirmation.as_ref().is_some_and(|expected| expected.to_lowercase() != self.text.trim().to_lowercase())
     }
 
     fn add_line(&mut self, line: &str) {
@@ -108,6 +115,7 @@ impl Submission {
                 "suffix" if value.len() <= SUFFIX_BYTES_MAX => field.suffix = value,
                 "existing" => field.must_exist = true,
                 "email" => field.is_email = true,
+                "confirm" => field.confirmation = Some(value),
                 "key" => key = value,
                 "value" => {
                     let is_blank_row = key.is_empty() && value.is_empty();
@@ -140,6 +148,9 @@ impl Submission {
         }
         if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_bad_email()) {
             return Err(invalid!("email-invalid", "{name} is not an email address").at(name));
+        }
+        if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_unconfirmed()) {
+            return Err(invalid!("confirmation-mismatch", "the typed name does not match").at(name));
         }
         let given = self.fields.iter().filter(|(name, field)| !self.is_omitted(command, name, field));
         let mut input = command.input_from_text(given.map(|(name, field)| (name, field.value())));

@@ -23,6 +23,7 @@ domain-remove = Domain entfernen
     .intro = Die Domain darf keine Benutzer und Räume haben. Ihre Knoten, Gruppen, Dateien, Einstellungen, Rollen, Tokens und ihr hochgeladenes Zertifikat werden gelöscht.
 domain-delete = Mit allen Daten löschen
     .intro = Löscht die Domain mit allen Benutzern, Nachrichten, Räumen, Knoten, Gruppen, Dateien, Einstellungen, Rollen und Tokens.
+domain-delete-name = Zur Bestätigung den Namen der Domain eingeben
 domain-suspend = Sperren
     .intro = Die Sitzungen der Domain enden, und ihre Anmeldungen, Tokens und Dienste funktionieren nicht mehr. Ihre Daten bleiben erhalten.
 domain-resume = Entsperren

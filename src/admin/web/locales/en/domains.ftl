@@ -21,6 +21,7 @@ domain-remove = Remove domain
     .intro = The domain must have no users and no rooms. Its nodes, groups, files, settings, roles, tokens and uploaded certificate are deleted.
 domain-delete = Delete with all data
     .intro = Deletes the domain with all its users, messages, rooms, nodes, groups, files, settings, roles and tokens.
+domain-delete-name = Type the domain's name to confirm
 domain-suspend = Suspend
     .intro = The domain's sessions end, and its logins, tokens and services stop working. Its data stays.
 domain-resume = Resume

@@ -23,6 +23,7 @@ domain-remove = Eliminar dominio
     .intro = El dominio no debe tener usuarios ni salas. Se borran sus nodos, grupos, archivos, ajustes, roles, tokens y el certificado subido.
 domain-delete = Borrar con todos los datos
     .intro = Borra el dominio con todos sus usuarios, mensajes, salas, nodos, grupos, archivos, ajustes, roles y tokens.
+domain-delete-name = Escriba el nombre del dominio para confirmar
 domain-suspend = Suspender
     .intro = Las sesiones del dominio terminan, y sus inicios de sesión, tokens y servicios dejan de funcionar. Sus datos se conservan.
 domain-resume = Reanudar

@@ -20,6 +20,7 @@ use super::revocation::RevocationCause;
 use super::{grants, revocation};
 use crate::api::groups;
 use crate::api::hooks::{AccountCreated, AccountError, AccountRemoved, Context, Flow, Hook, Timer};
+use crate::api::suspension::SUSPENDED_TEXT;
 use crate::data::access::{INTERNAL_PROVIDER, KERBEROS_PROVIDER, SELF_REGISTERED_KEY};
 use crate::data::account_id::AccountId;
 use crate::data::audience::Audience;
@@ -297,11 +298,11 @@ fn account_removed_error() -> StreamError {
 pub(crate) async fn close_sessions(context: &Context<'_>, resource: Option<&str>) -> bool {
     let sessions = context.sessions();
     let targets = sessions.iter().filter(|session| resource.is_none_or(|resource| session.jid.resource() == resource));
+    let reason = if context.is_suspended() { SUSPENDED_TEXT } else { "An administrator closed this session." };
     let mut found = resource.is_none();
     for session in targets {
         found = true;
-        let error =
-            StreamError::new(StreamCondition::UndefinedCondition).with_text("An administrator closed this session.");
+        let error = StreamError::new(StreamCondition::UndefinedCondition).with_text(reason);
         context.ports.close(&context.account.jid, session.key, error).await;
     }
     found

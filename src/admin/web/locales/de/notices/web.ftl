@@ -81,6 +81,7 @@ sso-not-found = Für diese Domain gibt es kein Single Sign-on, oder die Anmeldun
 sso-role-unknown = Die Rolle von { $account } ist unbekannt: { $cause }.
 text-invalid = Der Text ist länger als 64 KiB oder enthält Steuerzeichen.
 time-invalid = „{ $text }“ ist kein Zeitpunkt wie 2030-01-31T12:00:00Z.
+confirmation-mismatch = Der eingegebene Name stimmt nicht überein.
 user-name-unknown = Das Konto { $address } gibt es nicht. Geben Sie für einen künftigen Benutzer die ganze Adresse ein.
 value-is-placeholder = Dieser Text steht für ein Geheimnis und ist kein Wert.
 logo-too-large = Die Datei ist größer als 256 KiB.

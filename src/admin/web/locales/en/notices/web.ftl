@@ -81,6 +81,7 @@ sso-not-found = There is no single sign-on for this domain, or the login has exp
 sso-role-unknown = The role of { $account } is unknown: { $cause }.
 text-invalid = The text is longer than 64 KiB, or has control characters.
 time-invalid = "{ $text }" is not a time such as 2030-01-31T12:00:00Z.
+confirmation-mismatch = The typed name does not match.
 user-name-unknown = There is no account { $address }. For a future user, enter the whole address.
 value-is-placeholder = This text stands for a secret, and is not a value.
 logo-too-large = The file is larger than 256 KiB.

@@ -81,6 +81,7 @@ sso-not-found = Este dominio no tiene inicio de sesión único, o el intento ha 
 sso-role-unknown = Se desconoce el rol de { $account }: { $cause }.
 text-invalid = El texto supera 64 KiB o contiene caracteres de control.
 time-invalid = «{ $text }» no es una fecha y hora como 2030-01-31T12:00:00Z.
+confirmation-mismatch = El nombre escrito no coincide.
 user-name-unknown = No existe la cuenta { $address }. Para un usuario futuro, escriba la dirección completa.
 value-is-placeholder = Este texto representa un secreto y no es un valor.
 logo-too-large = El archivo supera los 256 KiB.
