@@ -494,6 +494,17 @@ pub trait Store: Send + Sync + 'static {
         Ok(false)
     }
 
+    /// The [stanza key](crate::hooks::Context::stanza_key) of the message in an entry, if it was stored with one.
+    async fn stored_stanza_key(&self, _account: &BareJid, _id: StoredId) -> Result<Option<String>, StoreError> {
+        Ok(None)
+    }
+
+    /// One page of the accounts and entities that may have stored messages with `peer`, and the `position` of the next
+    /// page. The first page is at 0. `None` after the last page.
+    async fn correspondents(&self, _peer: &BareJid, _position: u64) -> Result<Option<(Vec<BareJid>, u64)>, StoreError> {
+        Ok(None)
+    }
+
     /// Whether a release that kept retracted one-to-one messages has used this database.
     async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {
         Ok(false)

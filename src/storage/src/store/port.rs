@@ -22,6 +22,7 @@ use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
+use super::message_holders::stores::MessageStore;
 use super::worker_values::WORKER_KEYS;
 use super::{SqlStore, catalog, values_by_key};
 use crate::fault::DatabaseFault;
@@ -191,6 +192,17 @@ impl Store for SqlStore {
         changes: Vec<Change>,
     ) -> Result<bool, StoreError> {
         self.change_account(fence, entity, Operation::MoveMessages { new: Box::new(new.clone()), changes }).await
+    }
+
+    async fn stored_stanza_key(&self, account: &BareJid, id: StoredId) -> Result<Option<String>, StoreError> {
+        let key = state::ingress_key(&self.reader, account, id).await?;
+        Ok(key.map(|it| it.0.to_string()))
+    }
+
+    async fn correspondents(&self, peer: &BareJid, position: u64) -> Result<Option<(Vec<BareJid>, u64)>, StoreError> {
+        let stores = self.stores_with_peer(peer, position).await?;
+        let Some(last) = stores.last() else { return Ok(None) };
+        Ok(Some((stores.iter().filter_map(MessageStore::owner).collect(), last.number + 1)))
     }
 
     async fn has_kept_retracted_messages(&self) -> Result<bool, StoreError> {

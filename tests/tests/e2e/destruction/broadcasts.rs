@@ -4,6 +4,7 @@ use vesta_tests::deployment::DOMAIN;
 
 use super::{Site, retract};
 use crate::fixtures::{account_jid, run_ctl};
+use crate::lifecycle::search::Database;
 use crate::plugins::online_users;
 
 #[tokio::test]
@@ -39,4 +40,45 @@ async fn retraction_reaches_the_copies_of_a_broadcast() {
             assert!(site.has_text(owner, text).await, "{owner} lacks {text}");
         }
     }
+}
+
+/// Ann broadcasts to Ben, who stays a member, and to Cy, who leaves. Dan gets a direct message with the same id.
+#[tokio::test]
+async fn retraction_reaches_former_members_and_the_copies_of_an_earlier_release() {
+    let site = Site::start("modules.broadcast.members = true").await;
+    let access = &site.server.endpoints;
+    let [mut ann, mut ben] = online_users(access, ["ann", "ben"]).await;
+    let [cy, dan] = ["cy", "dan"].map(account_jid);
+    site.add_account(&cy).await;
+    site.add_account(&dan).await;
+    run_ctl(access, &format!("group create {DOMAIN} sales")).await;
+    run_ctl(access, &format!("group add {DOMAIN} sales {} {} {cy}", ann.bare_jid, ben.bare_jid)).await;
+    let message = |id: &str, content: &str| {
+        format!("<message to='sales@broadcast.{DOMAIN}' type='chat' {id}>{content}</message>")
+    };
+    ann.send(format!("<message to='{dan}' type='chat' id='new'><body>direct</body></message>"));
+    ann.send(message("id='new'", "<body>recent</body>"));
+    // Without an id, the copies get the ids that an earlier release gave all copies.
+    ann.send(message("", "<body>earlier</body>"));
+    ann.send(message("", "<body>edited</body><replace xmlns='urn:xmpp:message-correct:0' id='old'/>"));
+    ann.send(message("", "<body>unrelated</body>"));
+    ann.send(message("id='sent'", "<body>sent</body>"));
+    ben.expect_stanza(&["id='sent'"]).await;
+    let add_id = "UPDATE log_entries SET stanza = CAST(replace(stanza, '<message ', '<message id=\"old\" ') AS BLOB) \
+                  WHERE peer LIKE 'sales@%' AND instr(stanza, CAST('>earlier<' AS BLOB))";
+    Database::Sqlite(access.admin_data_directory.join("vesta.db")).query(add_id).await;
+    run_ctl(access, &format!("group remove {DOMAIN} sales {cy}")).await;
+
+    for id in ["new", "old", "unknown"] {
+        ann.send(message("", &retract(id)));
+    }
+    ann.expect_stanza(&["not in your archive"]).await;
+    for owner in [&ann.bare_jid, &ben.bare_jid, &cy] {
+        for text in ["recent", "earlier", "edited"] {
+            assert!(!site.has_text(owner, text).await, "{owner} has {text}");
+        }
+        assert!(site.has_text(owner, "unrelated").await, "{owner}");
+    }
+    assert!(site.has_text(&dan, "direct").await);
+    assert_eq!(site.search(&dan).await.len(), 1);
 }

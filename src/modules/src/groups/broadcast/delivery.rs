@@ -4,26 +4,29 @@
 //! Each copy is [submitted](vesta_engine::submission) in the sender's name, so it is filtered, stored and pushed like a
 //! direct message. It is submitted under an id that is unique to the broadcast and the member, so the recipients of a
 //! repeated batch deduplicate it. It is delivered with the sender's id, so that a retraction or a correction finds it.
+//!
+//! A retraction goes to the members, and then to the other users who have a [copy](super::copies).
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::try_join_all;
 use vesta_engine::extension::Decision;
 use vesta_engine::hooks::{Context, IqAnswer};
 use vesta_engine::roster::Audience;
 use vesta_engine::shard_request::{Encoded, ShardRequest, Text};
 use vesta_engine::store::Change;
-use vesta_engine::submission::{DELIVERED_ID_ATTRIBUTE, ID_PREFIX, Step, parse_refusal, to_text};
-use vesta_engine::{DeliveryClass, StoreError};
+use vesta_engine::submission::{DELIVERED_ID_ATTRIBUTE, Step, parse_refusal, to_text};
+use vesta_engine::{DeliveryClass, StoreError, retraction};
 use vesta_management::{CommandContext, Declarations, coded};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
+use super::copies::{Copies, Original, retarget, submitted_id};
 use crate::catalog::successor;
-use crate::entity::{decode_stored, hash_name, stored_values};
+use crate::entity::{decode_stored, stored_values};
 use crate::groups::requests::NAMESPACE;
-use crate::groups::stored::read_member_page;
+use crate::groups::stored::{member_key, read_member_page};
 
 /// The key of a [`Progress`]. The entity `GROUP@broadcast.HOST` stores it, and exists in the store only while a
 /// broadcast is in progress.
@@ -37,10 +40,11 @@ const FAILURES_MAX: u64 = 30;
 
 vesta_engine::encoded! {
     pub(super) in NAMESPACE;
-    /// `last` is the last member of the last complete batch.
+    /// `last` is the last member of the last complete batch. `position` is that of a retraction's next page of the
+    /// sender's correspondents.
     Progress = "broadcast" {
         group: BareJid = "group", sender: BareJid = "sender", id: String = "id", last: String = "last", missed: u64 = "missed",
-        failures: u64 = "failures", saved_at: u64 = "saved", message: String = Text,
+        failures: u64 = "failures", saved_at: u64 = "saved", position: Option<u64> = "position", message: String = Text,
     }
     HasMore = "more" {}
 }
@@ -140,6 +144,7 @@ pub(super) async fn start(
         missed: 0,
         failures: 0,
         saved_at: 0,
+        position: None,
         message: to_text(&message),
     };
     context.create_entity().await?;
@@ -177,27 +182,59 @@ impl Progress {
     /// ended.
     async fn advance(&mut self, context: &mut Context<'_>) -> Result<bool, StoreError> {
         let store = context.store();
-        let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;
-        let has_sender = store.account_exists(&self.sender).await?;
-        // The broadcast ends after the last member, or as soon as the sender's account is gone.
-        let last_member = if has_sender { members.last_key_value() } else { None };
-        let Some((last, _)) = last_member else {
-            self.finish(context).await?;
-            return Ok(false);
-        };
         let message = Arc::new(
             Envelope::read_standalone(self.message.as_bytes()).map_err(|it| StoreError::Broken(it.to_string()))?,
         );
-        let outcomes = join_all(Vec::from_iter(members.keys().map(|it| self.deliver(context, &message, it)))).await;
+        // The broadcast ends as soon as the sender's account is gone.
+        if !store.account_exists(&self.sender).await? {
+            self.finish(context).await?;
+            return Ok(false);
+        }
+        let target = retraction::parse(&message).map(|(_, target)| target);
+        let is_retraction = target.is_some();
+        let original = match target {
+            Some(target) => Original::find(store, &self.sender, &context.account.jid, target).await?,
+            None => None,
+        };
+
+        let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;
+        if let Some((last, _)) = members.last_key_value() {
+            let deliveries = members.keys().map(|it| self.deliver_to_member(context, &message, original.as_ref(), it));
+            let outcomes = try_join_all(Vec::from_iter(deliveries)).await?;
+            self.record_batch(context, &outcomes).await?;
+            self.last = last.to_string();
+        } else if let Some(original) = &original
+            && let Some((users, next)) = store.correspondents(&self.sender, self.position.unwrap_or(0)).await?
+        {
+            let mut outcomes = Vec::new();
+            for batch in users.chunks(BATCH_SIZE) {
+                let deliveries = batch.iter().map(|it| self.retract_at_former_member(context, &message, original, it));
+                outcomes.extend(try_join_all(Vec::from_iter(deliveries)).await?.into_iter().flatten());
+            }
+            self.record_batch(context, &outcomes).await?;
+            self.position = Some(next);
+        } else {
+            self.finish(context).await?;
+            if is_retraction && original.is_none() {
+                let text =
+                    "The retracted message is not in your archive, so former members of the group may still have it.";
+                self.tell_sender(context, text);
+            }
+            return Ok(false);
+        }
+        self.save(context).await?;
+        Ok(true)
+    }
+
+    /// Counts the users that a batch has missed. Fails if the batch must be repeated.
+    async fn record_batch(&mut self, context: &Context<'_>, outcomes: &[Outcome]) -> Result<(), StoreError> {
         if outcomes.contains(&Outcome::Unknown) && self.failures < FAILURES_MAX {
             self.failures += 1;
             self.save(context).await?;
             return Err(StoreError::Unavailable("a member's router has not answered".into()));
         }
         self.missed += outcomes.iter().filter(|it| **it != Outcome::Delivered).count() as u64;
-        self.last = last.to_string();
-        self.save(context).await?;
-        Ok(true)
+        Ok(())
     }
 
     /// Removes the stored progress, and tells the sender if some members may lack the message.
@@ -215,19 +252,73 @@ impl Progress {
         Ok(())
     }
 
-    /// Sends one member its copy. The sender needs none.
-    async fn deliver(&self, context: &Context<'_>, message: &Arc<Envelope>, member: &Jid) -> Outcome {
+    /// Sends one member the message. The sender needs none. `original` is the broadcast that the message retracts.
+    async fn deliver_to_member(
+        &self,
+        context: &Context<'_>,
+        message: &Arc<Envelope>,
+        original: Option<&Original>,
+        member: &Jid,
+    ) -> Result<Outcome, StoreError> {
         if member.as_str() == self.sender.as_str() {
-            return Outcome::Delivered;
+            return Ok(Outcome::Delivered);
         }
+        if let Some(original) = original
+            && context.routes.is_host(member.domain())
+            && let Copies::WithOwnIds(ids) = original.copies_of(context.store(), member).await?
+        {
+            return self.retract_each(context, message, &ids, member).await;
+        }
+        Ok(self.deliver(context, message, &self.id, member).await)
+    }
+
+    /// Sends a retraction to a correspondent of the sender. `None` if that user is a member or has no copy.
+    async fn retract_at_former_member(
+        &self,
+        context: &Context<'_>,
+        retraction: &Arc<Envelope>,
+        original: &Original,
+        user: &BareJid,
+    ) -> Result<Option<Outcome>, StoreError> {
+        let store = context.store();
+        if !context.routes.is_host(user.domain()) || store.data(&self.group, &member_key(user)).await?.is_some() {
+            return Ok(None);
+        }
+        let user = Jid::from(user.clone());
+        Ok(match original.copies_of(store, &user).await? {
+            Copies::None => None,
+            Copies::WithSendersId => Some(self.deliver(context, retraction, &self.id, &user).await),
+            Copies::WithOwnIds(ids) => Some(self.retract_each(context, retraction, &ids, &user).await?),
+        })
+    }
+
+    /// Sends a user one retraction for each of these ids, until one is not delivered.
+    async fn retract_each(
+        &self,
+        context: &Context<'_>,
+        retraction: &Envelope,
+        ids: &[String],
+        user: &Jid,
+    ) -> Result<Outcome, StoreError> {
+        for id in ids {
+            let key = format!("{} {id}", self.id);
+            let outcome = self.deliver(context, &retarget(retraction, id)?, &key, user).await;
+            if outcome != Outcome::Delivered {
+                return Ok(outcome);
+            }
+        }
+        Ok(Outcome::Delivered)
+    }
+
+    /// Sends one copy. The recipient deduplicates the copies with the same `key`.
+    async fn deliver(&self, context: &Context<'_>, message: &Arc<Envelope>, key: &str, member: &Jid) -> Outcome {
         if !context.admits(member) || !context.admits_pair(&self.sender, member) {
             return Outcome::Missed;
         }
         let Decision::Pass(message) = context.filter_relayed_stanza(message.clone(), member) else {
             return Outcome::Missed;
         };
-        let hash = hash_name(&format!("{} {member}", self.id));
-        let submitted_id: Box<str> = [ID_PREFIX, &hash].concat().into();
+        let submitted_id: Box<str> = submitted_id(key, member).into();
         let delivered_id = message.id.clone().unwrap_or_else(|| submitted_id.clone());
         let copy = Envelope { id: Some(delivered_id.clone()), to: None, ..Arc::unwrap_or_clone(message) };
         if !context.routes.is_host(member.domain()) {

@@ -1,5 +1,6 @@
 //! Sends a message for `GROUP@broadcast.HOST` to each member of the group, like Openfire's Broadcast plug-in.
 
+mod copies;
 mod delivery;
 
 use std::sync::Arc;

@@ -191,6 +191,18 @@ pub(crate) async fn dedup_keys_since(
     Ok(rows.iter().filter_map(|row| read_dedup_keys(row).transpose()).collect::<Result<_, _>>()?)
 }
 
+/// The deduplication key that one entry has from its ingress id.
+pub(crate) async fn ingress_key(
+    reader: &Reader,
+    account: &BareJid,
+    id: StoredId,
+) -> Result<Option<DedupHash>, StoreError> {
+    let sql = "SELECT ingress FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
+    let rows = reader.fetch_owner_rows(sql, &[Value::Jid(account), Value::from_u64(id.0)]).await?;
+    let Some(row) = rows.first() else { return Ok(None) };
+    Ok(read_dedup_key(row, "ingress")?)
+}
+
 fn read_state(log: &Row, entries: &[Row]) -> Result<MessageStoreState, DatabaseFault> {
     Ok(MessageStoreState {
         last: StoredId(log.get_u64("last_id")?),

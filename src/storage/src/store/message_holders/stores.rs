@@ -4,6 +4,7 @@
 //! A message store is a row of `logs`. Its messages in `log_entries` have the store's number as their `owner`.
 
 use vesta_engine::StoreError;
+use vesta_xmpp::BareJid;
 
 use crate::database::{Row, Value};
 use crate::store::SqlStore;
@@ -21,6 +22,11 @@ pub(crate) struct MessageStore {
 impl MessageStore {
     pub(super) fn read(row: &Row) -> Result<Self, StoreError> {
         Ok(Self { number: row.number("number")?, account: row.optional_text("account")? })
+    }
+
+    /// The address of the store's account or entity.
+    pub(crate) fn owner(&self) -> Option<BareJid> {
+        BareJid::from_prepared(self.account.as_deref()?).ok()
     }
 
     /// The store's account, if its domain is one of `hosts`.
