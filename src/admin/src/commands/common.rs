@@ -2,8 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use vesta_engine::DomainKind;
 use vesta_storage::administration::users::StoredUser;
-use vesta_xmpp::Element;
+use vesta_xmpp::{BareJid, Element};
 
 use crate::command_registry::Call;
 use crate::error::{Error, ErrorKind, Notice, Result, no_account};
@@ -16,6 +17,14 @@ pub(super) fn attribute_or_empty(element: &Element, name: &str) -> String {
 /// Converts an optional domain to its database form, in which `None` is the empty string.
 pub(super) fn domain_or_empty(domain: &Option<Domain>) -> &str {
     domain.as_ref().map_or("", |domain| domain.as_str())
+}
+
+/// Fails for the address of a service, or of one of its entities, such as a room.
+pub(super) fn refuse_service_address(call: &Call, address: &BareJid) -> Result<()> {
+    if call.router.engine().routes().kind(address.domain()) == Some(DomainKind::Service) {
+        return Err(no_account(address));
+    }
+    Ok(())
 }
 
 /// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms,

@@ -366,3 +366,29 @@ async fn every_command_that_could_destroy_a_message_has_a_row() {
     }
     assert!(unknown.is_empty(), "add these to `entrances` or `WITHOUT_ROW`: {unknown:?}");
 }
+
+#[tokio::test]
+async fn commands_for_accounts_refuse_the_address_of_an_entity() {
+    let site = Site::start("").await;
+    let fixture = Fixture::create(&site, 1, Target::Room).await;
+    let endpoints = &site.server.endpoints;
+
+    for address in [fixture.room.clone(), format!("news@pubsub.{DOMAIN}")] {
+        for command in ["user remove X", "user erase X", "user lock X", "user rename X other", "session close X"] {
+            let command = command.replace('X', &address);
+            let output = endpoints.run_ctl(&Vec::from_iter(command.split(' ')), "").await;
+            assert_ne!(output.code, Some(0), "{command}");
+            assert!(
+                output.stderr.contains("account") && !output.stderr.contains("domain"),
+                "{command}: {}",
+                output.stderr
+            );
+        }
+    }
+    for address in [DOMAIN.to_owned(), format!("rooms.{DOMAIN}")] {
+        for route in [format!("DELETE /users/{address}"), format!("DELETE /users/{address}/personal-data")] {
+            assert!(site.api.request(&route, Value::Null).await.0.is_client_error(), "{route}");
+        }
+    }
+    assert!(fixture.is_intact(&site, Target::Room).await);
+}

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use crate::command_registry::Role::{Operator, UserManager, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::commands::common::require_account;
+use crate::commands::common::{refuse_service_address, require_account};
 use crate::commands::configuration::domains;
 use crate::error::Result;
 use crate::services::routers::requests::Request;
@@ -210,6 +210,7 @@ async fn ask_for_software(call: &Call, rows: &[Row]) -> BTreeSet<String> {
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
+    refuse_service_address(&call, &session.to_bare())?;
     call.close_sessions(&session.to_bare(), session.resource()).await?;
     done!("session-closed", "Closed {session}.", session)
 }

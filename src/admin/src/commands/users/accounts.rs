@@ -11,7 +11,7 @@ use vesta_storage::administration::users::StoredUser;
 
 use crate::command_registry::Role::{self, Administrator, UserManager, Viewer};
 use crate::command_registry::{Call, Effect, Grant, Registry};
-use crate::commands::common::{attribute_to, require_account};
+use crate::commands::common::{attribute_to, refuse_service_address, require_account};
 use crate::commands::connections::sessions;
 use crate::error::{ErrorKind, Result};
 use crate::services::routers::session_query::Filter;
@@ -432,6 +432,7 @@ async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
+    refuse_service_address(&call, &account)?;
     // In the console, "select all" includes the caller's own account, which could then be removed by accident.
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
         return Err(invalid!("own-account-removal", "you cannot remove your own account; ask another administrator"));

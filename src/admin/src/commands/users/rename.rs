@@ -11,7 +11,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
-use crate::commands::common::require_account;
+use crate::commands::common::{refuse_service_address, require_account};
 use crate::error::{Error, Result};
 use crate::services::rename;
 use crate::state::account_lists;
@@ -39,6 +39,7 @@ struct Renamed {
 }
 
 async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Result<Saved<Renamed>> {
+    refuse_service_address(&call, &account)?;
     let new = Jid::from_parts(Some(new_name.trim()), account.domain(), None).map_err(|cause| {
         invalid!("user-name-invalid", "{new_name:?} is not a user name without a domain: {cause}").at("new_name")
     })?;
