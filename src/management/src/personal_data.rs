@@ -3,6 +3,8 @@
 //! An account's own values are deleted with it. A module declares [`AccountData`] for data that it keeps in other
 //! accounts and service entities (such as rooms), for files, and for values that the export must contain.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use futures_channel::mpsc;
 use futures_util::{SinkExt, Stream, StreamExt, stream};
@@ -175,6 +177,9 @@ pub struct Erasure {
     pub deleted_message_count: u64,
     /// The number of requests that a disabled module or an older router has refused.
     pub refused_request_count: u64,
+    /// The hosts that keep their copies of the account's messages, because they keep all messages and the caller's role
+    /// does not cover them.
+    pub keeping_hosts: BTreeSet<String>,
 }
 
 impl Erasure {
@@ -189,6 +194,7 @@ impl Erasure {
             remaining_file_count: 0,
             deleted_message_count: 0,
             refused_request_count: 0,
+            keeping_hosts: BTreeSet::new(),
         }
     }
 

@@ -13,12 +13,16 @@
 //! | remove an account | no | refused if its archive has messages |
 //! | erase an account or a domain | yes | refused, except for staff |
 //!
+//! *Staff* are the callers whose role covers the host that stores the messages. An erasure reaches into other hosts, so it
+//! asks for each archive.
+//!
 //! Retention destroys messages under every setting, and has no actor who could ask.
 
 use vesta_engine::hooks::{AccountError, Context, Hooks};
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::{Store, StoreError};
 use vesta_management::command::BackEndScope;
+use vesta_management::personal_data::Erasure;
 use vesta_management::{CommandContext, Database, coded};
 use vesta_notice::Notice;
 use vesta_xmpp::stanza_error::Condition;
@@ -56,8 +60,10 @@ enum Actor {
     User,
     /// The token of an app's back end.
     BackEnd { has_delete_scope: bool },
-    /// A caller with a role.
+    /// A caller with a role that covers the host.
     Staff,
+    /// A caller with a role that is limited to another host.
+    StaffOfOtherHost,
 }
 
 /// An actor, and the policy of the host that stores the messages.
@@ -70,13 +76,16 @@ pub struct Guard {
 impl Guard {
     /// The guard for a command's caller, and the messages of the account or room `owner`.
     pub fn for_caller(call: &CommandContext, owner: &BareJid) -> Self {
+        let engine = call.engine();
+        let host = engine.host_of(owner.domain());
         let actor = if call.is_back_end_caller() {
             Actor::BackEnd { has_delete_scope: call.caller_has_scope(BackEndScope::Delete) }
-        } else {
+        } else if call.caller_domain().is_none_or(|domain| Some(domain) == host) {
             Actor::Staff
+        } else {
+            Actor::StaffOfOtherHost
         };
-        let engine = call.engine();
-        let hooks = engine.host_of(owner.domain()).and_then(|host| engine.hooks(host));
+        let hooks = host.and_then(|host| engine.hooks(host));
         Self { actor, keeps_all_messages: hooks.is_some_and(Hooks::keeps_all_messages) }
     }
 
@@ -119,6 +128,16 @@ impl Guard {
         }
         Ok(Permit(()))
     }
+}
+
+/// The permit to delete an erased account's messages from the archive of the account or room `owner`. If there is none,
+/// the erasure records the owner's host.
+pub fn permit_erasure(call: &CommandContext, erasure: &mut Erasure, owner: &BareJid) -> Option<Permit> {
+    let permit = Guard::for_caller(call, owner).may_destroy(Act::Erase).ok();
+    if permit.is_none() {
+        erasure.keeping_hosts.extend(call.engine().host_of(owner.domain()).map(str::to_owned));
+    }
+    permit
 }
 
 /// Whether the archive of an account or room has any message.

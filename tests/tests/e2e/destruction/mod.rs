@@ -3,6 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `commands` | every command that destroys messages, for every role and token scope |
+//! | `other_domains` | the copies that one domain keeps of another domain's messages |
 //! | `users` | every way in which a user destroys messages |
 //! | `sources` | keeps new code from destroying messages without a permit |
 //! | `history` | content that poses as a retraction |
@@ -11,6 +12,7 @@
 mod broadcasts;
 mod commands;
 mod history;
+mod other_domains;
 mod sources;
 mod users;
 

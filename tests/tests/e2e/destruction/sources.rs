@@ -11,7 +11,7 @@ const CRATES: [&str; 3] = ["admin", "engine", "modules"];
 
 const DESTROYING_CALLS: [&str; 8] = [
     ".delete_messages(",
-    ".erase_conversations(",
+    ".erase_conversations",
     ".log_delete(",
     "Change::LogReplace",
     "AccountAction::Remove",
@@ -21,7 +21,7 @@ const DESTROYING_CALLS: [&str; 8] = [
 ];
 
 /// The files that may contain such a call, each with the reason.
-const ALLOWED: [(&str, &str); 9] = [
+const ALLOWED: [(&str, &str); 8] = [
     ("modules/src/destruction.rs", "The methods of a permit."),
     ("modules/src/retraction/mod.rs", "A tombstone without a permit keeps the content."),
     ("admin/src/services/account_actions.rs", "It takes a permit."),
@@ -29,8 +29,7 @@ const ALLOWED: [(&str, &str); 9] = [
     ("admin/src/front_ends/grpc/mod.rs", "It runs the command `user.remove`."),
     ("engine/src/engine/administration.rs", "It executes an account action."),
     ("engine/src/rfc6121/routing/repair.rs", "It deletes a message whose sender has got an error."),
-    ("admin/src/services/erasure/messages.rs", "An erasure."),
-    ("modules/src/xep0045_muc/administration/personal_data.rs", "An erasure."),
+    ("admin/src/services/erasure/messages.rs", "It asks the guard for each archive."),
 ];
 
 #[test]

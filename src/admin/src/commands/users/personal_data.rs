@@ -17,7 +17,7 @@ use vesta_xmpp::BareJid;
 
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, CommandSet, Effect, Registry, text_of};
-use crate::commands::common::require_account;
+use crate::commands::common::{refuse_service_address, require_account};
 use crate::error::{Error, Notice, Result};
 use crate::services::audit::pseudonyms::ErasureScope;
 use crate::services::erasure::{self, Options, Report};
@@ -100,6 +100,7 @@ struct EraseAccount {
 }
 
 async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAccount) -> Result<Done> {
+    refuse_service_address(&call, &account)?;
     call.require_host(account.domain())?;
     // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
@@ -149,6 +150,14 @@ fn describe_erasure(account: &BareJid, report: &Report) -> Notice {
         let count = report.erasure.refused_request_count;
         let remedy = "enable the modules or finish the upgrade, and run the command again";
         text = text.followed_by(notice!("erasure-partly-refused", "{count} deletions were refused: {remedy}.", count));
+    }
+    if !report.erasure.keeping_hosts.is_empty() {
+        let domains = Vec::from_iter(report.erasure.keeping_hosts.iter().map(String::as_str)).join(", ");
+        text = text.followed_by(notice!(
+            "erasure-messages-kept",
+            "Domains that keep their copies of its messages until an administrator of all domains erases it: {domains}.",
+            domains
+        ));
     }
     if report.remaining_audit_entry_count > 0 {
         let count = report.remaining_audit_entry_count;

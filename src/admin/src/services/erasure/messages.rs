@@ -10,6 +10,7 @@ use vesta_engine::audit;
 use vesta_engine::tenure::Tenure;
 use vesta_management::CommandContext;
 use vesta_management::personal_data::Erasure;
+use vesta_modules::destruction::permit_erasure;
 use vesta_modules::xep0045_muc::administration::authors::indexed_authors;
 use vesta_modules::xep0430_inbox::forget_conversation;
 use vesta_storage::MarkedHolders;
@@ -46,7 +47,8 @@ pub(super) async fn erase(
     let only_being_erased = true;
     let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
-    let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
+    let may_erase = |owner: &BareJid| permit_erasure(call, erasure, owner).is_some();
+    let (mut count, mut changed_owners) = admin.store.erase_conversations_of(account, may_erase).await?;
     let authors = indexed_authors(call.database(), &ids).await?;
     let hosts = admin.hosts();
     let mut undecided_owners = BTreeSet::new();
@@ -64,11 +66,12 @@ pub(super) async fn erase(
             }
             let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()) else { continue };
             if involves_account(admin, call, &stanza, &from, account).await? {
+                let Some(permit) = permit_erasure(call, erasure, &owner) else { continue };
                 // A room occupant's private message also has an entry in the owner's inbox (XEP-0430).
                 if from.is_full() {
                     erasure.record(&owner, forget_conversation(call, &owner, from).await)?;
                 }
-                count += admin.store.delete_messages(&owner, &[message.id]).await?;
+                count += permit.delete_messages(call.database(), &owner, &[message.id]).await?;
                 changed_owners.push(owner);
             } else if !is_served(from.domain()) {
                 // No module runs for the sender's domain, so it is unknown whether the account wrote this message.
@@ -79,11 +82,15 @@ pub(super) async fn erase(
     changed_owners.dedup();
     // Shard leaders cache the number of each account's offline messages.
     admin.store.invalidate_caches(&changed_owners).await?;
-    // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are
-    // not served now.
+    // A later erasure needs the index for the name's earlier owners, for the messages that a host keeps, and for those
+    // in or from domains that are not served now.
     let had_earlier_owners = tenure != Tenure::UNLIMITED;
     if !had_earlier_owners {
-        let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
+        let engine = call.engine();
+        let is_erased_from = |holder: &BareJid| {
+            let host = engine.host_of(holder.domain());
+            host.is_some_and(|host| !erasure.keeping_hosts.contains(host)) && !undecided_owners.contains(holder)
+        };
         admin.store.forget_holders(marked, is_erased_from).await?;
     }
     erasure.deleted_message_count += count;

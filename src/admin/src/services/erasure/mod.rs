@@ -71,7 +71,10 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         messages::erase(admin, &call, &mut erasure, marked).await?;
     }
     records::erase(admin, account).await?;
-    admin.store.delete_erased_ids(account).await?;
+    // A later erasure finds the kept messages in rooms by these ids.
+    if erasure.keeping_hosts.is_empty() {
+        admin.store.delete_erased_ids(account).await?;
+    }
     let remaining_audit_entry_count =
         audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
     let is_purged_from_disk = admin.store.purge_deleted().await?;

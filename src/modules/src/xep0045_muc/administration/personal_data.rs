@@ -11,6 +11,7 @@ use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::authors::{RoomMessages, erase_from_room, marked_rooms};
+use crate::destruction::permit_erasure;
 use crate::entity::take_child;
 use crate::erasure::refers_to;
 use crate::xep0045_muc::mucsub::ended::retained::{load_secrets, unknown_author};
@@ -112,7 +113,8 @@ fn sets_subject(message: &Element) -> bool {
     message.child(ns::CLIENT, "subject").is_some() && message.child(ns::CLIENT, "body").is_none()
 }
 
-/// Deletes the messages that the account wrote under `id` from all rooms: from their archives and from their memory.
+/// Deletes the messages that the account wrote under `id` from the archives and the memory of all rooms that
+/// need not keep them.
 async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
     let author = Author { name: erasure.account.to_string(), ids: vec![id.clone()] };
     erase_retained_messages(call, &id, &author).await?;
@@ -120,10 +122,11 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
     // The account's newest subject change in the room that is being read.
     let mut subject = None;
     while let Some((room, page)) = messages.next().await? {
+        let Some(permit) = permit_erasure(call, erasure, &room) else { continue };
         let newest_in_page = page.iter().filter_map(|it| Element::parse(&it.stanza).ok()).rfind(sets_subject);
         subject = newest_in_page.or(subject);
         let ids = Vec::from_iter(page.iter().map(|message| message.id));
-        erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
+        erasure.deleted_message_count += permit.delete_messages(call.database(), &room, &ids).await?;
         // The room is told only after its last page is deleted, so that it cannot reload an erased message.
         if messages.is_room_complete() {
             erase_from_room(call, &room, &erasure.account, &author.ids, subject.take()).await?;

@@ -44,6 +44,15 @@ impl SqlStore {
     /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and
     /// their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
+        self.erase_conversations_of(account, |_owner| true).await
+    }
+
+    /// Like [`SqlStore::erase_conversations`], but only in the stores of the owners for which `may_erase` holds.
+    pub async fn erase_conversations_of(
+        &self,
+        account: &BareJid,
+        mut may_erase: impl FnMut(&BareJid) -> bool,
+    ) -> Result<(u64, Vec<BareJid>), StoreError> {
         let tenure = self.erased_tenure(account).await?;
         // The messages with earlier accounts of this name are kept, so their rows in the index `message_holders` must
         // stay too.
@@ -52,9 +61,13 @@ impl SqlStore {
         let mut count = 0;
         let mut owners = Vec::new();
         loop {
-            let stores = self.stores_with_peer(account, next_store).await?;
+            let mut stores = self.stores_with_peer(account, next_store).await?;
             let Some(last) = stores.last() else { return Ok((count, owners)) };
             next_store = last.number + 1;
+            stores.retain(|store| store.owner().is_none_or(|owner| may_erase(&owner)));
+            if stores.is_empty() {
+                continue;
+            }
 
             let numbers = Vec::from_iter(stores.iter().map(|it| it.number));
             let stores_to_unlist: &[u64] = if is_first_owner { &numbers } else { &[] };
@@ -66,11 +79,8 @@ impl SqlStore {
 
             count += counts.values().sum::<u64>();
             for store in &stores {
-                if counts.contains_key(&store.number)
-                    && let Some(name) = &store.account
-                    && let Ok(owner) = BareJid::from_prepared(name)
-                {
-                    owners.push(owner);
+                if counts.contains_key(&store.number) {
+                    owners.extend(store.owner());
                 }
             }
         }

@@ -83,6 +83,7 @@ directory-group-unsupported = unshared_groups braucht modules.groups und ein Upg
 directory-state-corrupt = Der gespeicherte Stand des Verzeichnisses ist beschädigt: { $cause }.
 domain-not-served = { $domain } ist keine Domain dieses Servers. Geben Sie den Namen ohne „@“ ein.
 erasure-audit-entries-left = Audit-Einträge, die den Namen bis zu `vesta ctl user erase` behalten: { $count }. Sie betreffen eigene Aktionen des Benutzers oder andere Domains.
+erasure-messages-kept = Domains, die ihre Kopien der Nachrichten behalten, bis ein Administrator aller Domains den Benutzer samt allen Daten löscht: { $domains }.
 erasure-files-left = Dateien, die die nächste Bereinigung löscht: { $count }.
 erasure-interrupted = Die Daten von { $key } haben sich während des Löschens geändert. Löschen Sie erneut.
 erasure-unfinished = Die Löschung ist unvollständig. Löschen Sie erneut.

@@ -83,6 +83,7 @@ directory-group-unsupported = unshared_groups needs modules.groups, and all rout
 directory-state-corrupt = The stored state of the directory is corrupt: { $cause }.
 domain-not-served = { $domain } is not a domain of this server. Enter the name without "@".
 erasure-audit-entries-left = Audit entries that keep the name until `vesta ctl user erase` runs: { $count }. They record the user's own actions, or are outside your domain.
+erasure-messages-kept = Domains that keep their copies of the user's messages until an administrator of all domains erases the user: { $domains }.
 erasure-files-left = Files that the next cleanup deletes: { $count }.
 erasure-interrupted = The data of { $key } has changed during the erasure; run the command again.
 erasure-unfinished = The erasure is incomplete. Erase again.

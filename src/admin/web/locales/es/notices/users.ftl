@@ -83,6 +83,7 @@ directory-group-unsupported = unshared_groups necesita modules.groups y todos lo
 directory-state-corrupt = El estado guardado del directorio está dañado: { $cause }.
 domain-not-served = { $domain } no es un dominio de este servidor. Introduzca el nombre sin «@».
 erasure-audit-entries-left = Entradas de auditoría que conservan el nombre hasta ejecutar `vesta ctl user erase`: { $count }. Son acciones del propio usuario o de otros dominios.
+erasure-messages-kept = Dominios que conservan sus copias de los mensajes hasta que un administrador de todos los dominios borre los datos del usuario: { $domains }.
 erasure-files-left = Archivos que eliminará la próxima limpieza: { $count }.
 erasure-interrupted = Los datos de { $key } han cambiado durante el borrado. Borre de nuevo.
 erasure-unfinished = El borrado está incompleto. Borre de nuevo.
