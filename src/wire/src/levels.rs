@@ -81,3 +81,5 @@ pub const ACCOUNT_LIMITS: u32 = 11;
 pub const RELAYED_SENDERS: u32 = 11;
 /// Routers suspend domains, and remove the entities of a domain that is being deleted.
 pub const SUSPENDED_DOMAINS: u32 = 11;
+/// Every router records the accounts in the URIs of its audit entries.
+pub const AUDITED_URIS: u32 = 11;

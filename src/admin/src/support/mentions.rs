@@ -36,7 +36,7 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
 }
 
 /// The domain at the start of `text`, without a full stop that follows it.
-fn leading_domain(text: &str) -> &str {
+pub(crate) fn leading_domain(text: &str) -> &str {
     let is_in_domain = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
     text.split(|it| !is_in_domain(it)).next().unwrap_or_default().trim_end_matches('.')
 }

@@ -417,6 +417,13 @@ impl SqlStore {
         Ok((entries, next))
     }
 
+    /// One batch of all entries after the id `after`. Empty at the end of the log.
+    pub async fn audit_entries_after(&self, after: u64) -> Result<Vec<(u64, Entry)>, StoreError> {
+        let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 ORDER BY id LIMIT $2";
+        let rows = self.reader.fetch_rows(sql, &[after.into(), BATCH_SIZE.into()]).await?;
+        Ok(rows.iter().map(read_entry).collect::<Result<_, _>>()?)
+    }
+
     /// Sets [`Entry::mentioned_accounts`] of the entries with these ids, unless they have it.
     pub async fn record_audit_subjects(&self, subjects: &[(u64, String)]) -> Result<(), StoreError> {
         for batch in subjects.chunks(BulkStatement::ATOMIC_ROWS_MAX) {

@@ -155,11 +155,6 @@ const KEPT: &[Kept] = &[
         reason: "the audit log records what has happened",
     },
     Kept {
-        rows: &["table audit_log"],
-        after: &[Erasure],
-        reason: "pseudonyms replace addresses, but not free text, such as a setting's URI",
-    },
-    Kept {
         rows: &["value former-names"],
         after: &[Rename],
         reason: "the archive ids that clients know are derived from the old name",

@@ -12,7 +12,8 @@ pub(crate) mod annotations;
 pub(crate) mod pseudonyms;
 mod repeats;
 pub(crate) mod retention;
-mod subjects;
+pub(crate) mod subjects;
+mod uris;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,12 +7,15 @@
 //! An entry's *subjects* are the places where it names an account: its actor, who ran the command, or an address in an
 //! input field. Each subject records the byte range of that address.
 
+use std::ops::Range;
+
 use serde_json::Value;
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
 use super::annotations::Annotations;
 use super::subjects::{self, Subject, strings_mut};
+use super::uris;
 use crate::command_registry::{Caller, Input};
 use crate::error::Result;
 use crate::state::Admin;
@@ -124,7 +127,7 @@ struct Erasure<'a> {
 
 impl Erasure<'_> {
     /// Returns the audit entry with the erased account replaced by its pseudonym. `None` if the entry does not name the
-    /// account as its actor or in an address field.
+    /// account as its actor, in an address field or in a URI.
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
         // The failure's notice may name the account, so only the subjects are kept.
         let mut subjects = match old.mentioned_accounts.as_deref().and_then(Annotations::from_stored) {
@@ -150,11 +153,35 @@ impl Erasure<'_> {
                 None => self.erase_token_names(&mut entry, &mut input, &mut subjects[index]),
             }
         }
+        self.replace_in_uris(&mut entry.outcome, &mut input, &mut subjects);
         self.replace_other_mentions(&mut entry.outcome, &mut input, &subjects);
         if !input.is_empty() {
             entry.input = Value::Object(input).to_string();
         }
         Some(Entry { mentioned_accounts: Some(Annotations::new(subjects).to_stored()), ..entry })
+    }
+
+    /// Replaces the account's address in the URIs of an entry's input and outcome.
+    fn replace_in_uris(&self, outcome: &mut String, input: &mut Input, subjects: &mut [Subject]) {
+        for (field, value) in input.iter_mut() {
+            for (item, text) in strings_mut(value).into_iter().enumerate() {
+                for bytes in uris::ranges_of(text, self.account) {
+                    let new_length = self.replace_address(text, bytes.clone());
+                    shift_subjects(subjects, Some(field), item, bytes, new_length);
+                }
+            }
+        }
+        for bytes in uris::ranges_of(outcome, self.account) {
+            self.replace_address(outcome, bytes);
+        }
+    }
+
+    /// Replaces the bare or full JID at `bytes` with the pseudonym, and returns the length of the replacement.
+    fn replace_address(&self, text: &mut String, bytes: Range<usize>) -> usize {
+        let has_resource = text[bytes.clone()].contains('/');
+        let new = if has_resource { format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym) } else { self.pseudonym.into() };
+        text.replace_range(bytes, &new);
+        new.len()
     }
 
     /// Replaces the account's address in the free text of an entry's input, and in its outcome. If the address stayed
@@ -190,14 +217,8 @@ impl Erasure<'_> {
             None => actor,
         };
         let original_text = text.get(bytes.clone())?.to_owned();
-        let has_resource = original_text.contains('/');
-        let new = if has_resource { format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym) } else { self.pseudonym.into() };
-        text.replace_range(bytes.clone(), &new);
-        // The pseudonym has another length, so the later addresses in the same text have moved.
-        let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
-        for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
-            other.bytes = shift_offset(other.bytes.start)..shift_offset(other.bytes.end);
-        }
+        let new_length = self.replace_address(text, bytes.clone());
+        shift_subjects(subjects, field.as_deref(), item, bytes, new_length);
         Some(original_text)
     }
 
@@ -214,6 +235,20 @@ impl Erasure<'_> {
         if entry.command == "token.create" && input.get("name").and_then(Value::as_str).is_some_and(has_user_name) {
             input.insert("name".into(), ERASED_PLACEHOLDER.into());
         }
+    }
+}
+
+/// Moves the later addresses in one text of the entry, after its range `replaced` has got another length.
+fn shift_subjects(
+    subjects: &mut [Subject],
+    field: Option<&str>,
+    item: usize,
+    replaced: Range<usize>,
+    new_length: usize,
+) {
+    let shift = |offset: usize| if offset >= replaced.end { offset - replaced.len() + new_length } else { offset };
+    for subject in subjects.iter_mut().filter(|subject| subject.field.as_deref() == field && subject.item == item) {
+        subject.bytes = shift(subject.bytes.start)..shift(subject.bytes.end);
     }
 }
 

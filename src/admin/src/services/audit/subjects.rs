@@ -1,9 +1,10 @@
-//! Finds the subjects of an audit entry: the actor's account, and the accounts in address-valued input fields. Free
-//! text, such as a reason, is not searched.
+//! Finds the subjects of an audit entry: the actor's account, the accounts in address-valued input fields, and those in
+//! any field's URIs. Other free text, such as a reason, is not searched.
 //!
 //! The subjects are stored with the entry, so that the erasure of an account can find its address and replace it with a
 //! pseudonym.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
@@ -11,9 +12,17 @@ use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
+use super::annotations::Annotations;
+use super::uris;
 use crate::command_registry::{CommandSet, Input};
 use crate::error::Result;
 use crate::state::Admin;
+
+/// The name of the backfill whose step is [`record_uri_subjects`].
+pub(crate) const URI_BACKFILL: &str = "audit-uris";
+/// The field of a subject that stands for all URIs with an account. No input has this field, and an erasure searches
+/// the URIs again.
+const ANY_URI: &str = "";
 
 /// One place where an audit entry names an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +103,7 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
     // This domain completes bare user names.
     let entry_domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
     let domain = input.get("domain").and_then(Value::as_str).map_or(entry_domain, str::trim).to_owned();
+    subjects.extend(find_uri_subjects(input.clone()));
     for (field, mut value) in input {
         let Some(syntax) = field_syntax(&entry.command, &field) else { continue };
         for (item, text) in strings_mut(&mut value).into_iter().enumerate() {
@@ -105,9 +115,46 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
     subjects
 }
 
+/// One subject for each account in the input's URIs.
+fn find_uri_subjects(mut input: Input) -> Vec<Subject> {
+    let mut accounts = BTreeSet::new();
+    for text in input.values_mut().flat_map(strings_mut) {
+        accounts.extend(uris::find(text).into_iter().map(|(account, _)| account.to_string()));
+    }
+    accounts.into_iter().map(|account| Subject { account, field: Some(ANY_URI.into()), item: 0, bytes: 0..0 }).collect()
+}
+
+/// Adds the subjects in URIs to one batch of entries, because a release before protocol version 11 did not record them.
+/// `position` is the id before the batch, or empty. Returns that of the next batch, if there is one.
+pub(crate) async fn record_uri_subjects(admin: &Admin, position: &str) -> Result<Option<String>> {
+    let entries = admin.store.audit_entries_after(position.parse().unwrap_or(0)).await?;
+    for (id, old) in &entries {
+        let Some(mut annotations) = old.mentioned_accounts.as_deref().and_then(Annotations::from_stored) else {
+            continue;
+        };
+        let mut missing = find_uri_subjects(serde_json::from_str(&old.input).unwrap_or_default());
+        missing.retain(|subject| !annotations.subjects.contains(subject));
+        if missing.is_empty() {
+            continue;
+        }
+        annotations.subjects.extend(missing);
+        let new = Entry { mentioned_accounts: Some(annotations.to_stored()), ..old.clone() };
+        let is_replaced = admin.store.replace_audit_entry(*id, old, &new).await?;
+        if !is_replaced {
+            // The entry has changed since it was read, so the next batch starts with it.
+            return Ok(Some(id.saturating_sub(1).to_string()));
+        }
+    }
+    Ok(entries.last().map(|(id, _)| id.to_string()))
+}
+
 /// Stores the subjects of the entries that were written without them, so that the index of subjects covers the whole
 /// log.
 pub(super) async fn record_missing(admin: &Admin) -> Result<()> {
+    let mut backfill = admin.store.backfill_position(URI_BACKFILL).await?;
+    while let Some(position) = backfill {
+        backfill = record_uri_subjects(admin, &position).await?;
+    }
     let mut next = Some(0);
     while let Some(after) = next {
         // Without an account, the store returns the entries that have no recorded subjects.
