@@ -1,38 +1,15 @@
 //! A name's next owner cannot correct or retract the one-to-one messages of an earlier owner.
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{DOMAIN, PASSWORD};
-use vesta_tests::process::run_vesta;
 
-use crate::fixtures::{wait_until, write_file};
+use super::succession::{ANN, Origin};
 use crate::identity::site::{Site, User, assert_shows};
-
-const ANN: &str = "ann@vesta.example";
-
-/// How the heir gets the name.
-#[derive(Clone, Copy)]
-enum Origin {
-    New,
-    Renamed,
-    Imported,
-}
 
 /// The site after the first Ann has written to Ben, and her heir has got the name.
 struct Succession {
     site: Site,
     heir: User,
     ben: User,
-}
-
-async fn import_heir(site: &Site) {
-    let file = write_file(site.server.directory(), "heir.csv", &format!("username,password\nann,{PASSWORD}\n"));
-    let data = site.server.endpoints.admin_data_directory.to_str().expect("a plain path");
-    // An import skips a name until its removal is complete.
-    wait_until("the import", async || {
-        run_vesta(&["import", "csv", &file, "--domain", DOMAIN, "--data", data], "").await;
-        site.server.endpoints.run_ctl(&["user", "show", ANN], "").await.code == Some(0)
-    })
-    .await;
 }
 
 /// The path of the back end's history of a user's conversation with the name Ann.
@@ -56,24 +33,13 @@ async fn history_item_path(site: &Site, user: &User, origin_id: &str) -> String 
 impl Succession {
     async fn start(origin: Origin) -> Self {
         let site = Site::start().await;
-        let mut olga = site.register("olga").await;
+        let olga = site.register("olga").await;
         let mut ann = site.register("ann").await;
         let mut ben = site.register("ben").await;
         ann.write(&ben.jid, "first").await;
         ann.write(&ben.jid, "inherited").await;
         ben.news().await;
-        site.remove(&ann).await;
-        let heir = match origin {
-            Origin::New => site.register("ann").await,
-            Origin::Renamed => {
-                site.rename(&mut olga, "ann").await;
-                olga
-            }
-            Origin::Imported => {
-                import_heir(&site).await;
-                site.log_in(ANN).await
-            }
-        };
+        let heir = origin.replace(&site, &ann, olga).await;
         Self { site, heir, ben }
     }
 
@@ -132,7 +98,7 @@ impl Succession {
 
 #[tokio::test]
 async fn next_owner_cannot_amend_inherited_messages() {
-    for origin in [Origin::New, Origin::Renamed, Origin::Imported] {
+    for origin in Origin::ALL {
         let mut succession = Box::pin(Succession::start(origin)).await;
         succession.check_amendments().await;
         succession.check_back_end().await;

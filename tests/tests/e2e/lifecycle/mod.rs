@@ -10,14 +10,18 @@
 //! | `scene`, `search` | put an address into the places; find it there |
 //! | this one | the columns rename, removal, erasure and deletion of the domain |
 //! | `next_owner`, `amendments` | the columns for the name's next owner |
+//! | `succession` | gives a name to its next owner |
+//! | `audit_log` | the spellings of an erased address in the audit log |
 //! | `ended_rights` | the column for the end of a right |
 
 mod amendments;
+mod audit_log;
 mod ended_rights;
 mod next_owner;
 mod scene;
-mod search;
+pub mod search;
 mod sources;
+mod succession;
 mod table;
 
 use std::collections::BTreeSet;

@@ -1,27 +1,15 @@
 //! The table's columns for a name's next owner, who is new, renamed or imported. The search cannot tell two owners
 //! apart, so these tests use what a removal has left, and check that it stays the earlier owner's.
 
-use vesta_tests::deployment::{DOMAIN, Options, PASSWORD};
-use vesta_tests::process::run_vesta;
+use vesta_tests::deployment::{DOMAIN, Options};
 
 use super::scene::publish;
 use super::search::Database;
-use crate::fixtures::{account_jid, wait_until, write_file};
+use super::succession::{ANN, EVE, Origin, import_heir};
+use crate::fixtures::account_jid;
 use crate::identity::site::{ROOM, Site, UNARCHIVED_ROOM, User, assert_shows};
 
-const ANN: &str = "ann@vesta.example";
-/// The heir's own correspondent.
-const EVE: &str = "eve@vesta.example";
 const PUBSUB: &str = "pubsub.vesta.example";
-
-/// How the heir gets the name.
-#[derive(Clone, Copy, PartialEq)]
-enum Origin {
-    New,
-    /// The heir's account is older than the removed one.
-    Renamed,
-    Imported,
-}
 
 /// The site after the removal of the first Ann, and the arrival of her heir.
 struct Succession {
@@ -43,29 +31,6 @@ async fn write_own_data(heir: &mut User) {
     assert!(can_publish(heir, "own").await);
 }
 
-async fn import_heir(site: &Site) {
-    let messages = ["own-1", "own-2"].map(|text| {
-        format!(
-            "<result xmlns='urn:xmpp:mam:2' id='{text}'><forwarded xmlns='urn:xmpp:forward:0'>\
-             <delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/>\
-             <message xmlns='jabber:client' type='chat' from='{ANN}/pc' to='{EVE}' id='{text}'><body>{text}</body></message>\
-             </forwarded></result>"
-        )
-    });
-    let archive = format!("<archive xmlns='urn:xmpp:pie:0#mam'>{}</archive>", messages.concat());
-    let users =
-        format!("<user name='eve' password='{PASSWORD}'>{archive}</user><user name='ann' password='{PASSWORD}'/>");
-    let xml = format!("<server-data xmlns='urn:xmpp:pie:0'><host jid='{DOMAIN}'>{users}</host></server-data>");
-    let file = write_file(site.server.directory(), "heir.xml", &xml);
-    let data = site.server.endpoints.admin_data_directory.to_str().expect("a plain path");
-    // An import skips a name until its removal is complete.
-    wait_until("the import", async || {
-        run_vesta(&["import", "xep0227", &file, "--data", data], "").await;
-        site.server.endpoints.run_ctl(&["user", "show", ANN], "").await.code == Some(0)
-    })
-    .await;
-}
-
 impl Succession {
     async fn start(origin: Origin) -> Self {
         let site = Site::start_with(Options::with_overrides("modules.strangers.allowed_domains = []")).await;
@@ -84,18 +49,7 @@ impl Succession {
         ann.invite(ROOM, &account_jid("olga"), "invited").await;
         assert!(can_publish(&mut ann, "inherited").await);
         site.ctl(&format!("room affiliation {UNARCHIVED_ROOM} {ANN} outcast")).await;
-        site.remove(&ann).await;
-        let mut heir = match origin {
-            Origin::New => site.register("ann").await,
-            Origin::Renamed => {
-                site.rename(&mut olga, "ann").await;
-                olga
-            }
-            Origin::Imported => {
-                import_heir(&site).await;
-                site.log_in(ANN).await
-            }
-        };
+        let mut heir = origin.replace(&site, &ann, olga).await;
         match origin {
             Origin::New => write_own_data(&mut heir).await,
             Origin::Renamed => {}
@@ -204,7 +158,7 @@ async fn imported_owner_inherits_nothing() {
 /// Without a rename in between, the heir's data still has the marks that its arrival has written.
 #[tokio::test]
 async fn erasure_of_a_next_owner_deletes_only_its_own_data() {
-    for origin in [Origin::New, Origin::Renamed, Origin::Imported] {
+    for origin in Origin::ALL {
         Box::pin(Succession::start(origin)).await.check_erasure().await;
     }
 }
