@@ -13,8 +13,8 @@
 //! | remove an account | no | refused if its archive has messages |
 //! | erase an account or a domain | yes | refused, except for staff |
 //!
-//! *Staff* are the callers whose role covers the host that stores the messages. An erasure reaches into other hosts, so it
-//! asks for each archive.
+//! *Staff* are the callers whose role covers the host that stores the messages. An erasure reaches into other hosts, so
+//! it asks for each archive.
 //!
 //! Retention destroys messages under every setting, and has no actor who could ask.
 
