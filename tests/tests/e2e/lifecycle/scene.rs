@@ -17,7 +17,7 @@ pub const TENANT: &str = "tenant.vesta.example";
 /// A colleague.
 const BEN: &str = "ben@tenant.vesta.example";
 /// A user of another domain, which also has a room and a node that the account uses.
-const OUTSIDER: &str = "cat@vesta.example";
+pub const OUTSIDER: &str = "cat@vesta.example";
 /// A user who never logs in.
 const ABSENTEE: &str = "dan@tenant.vesta.example";
 const OWN_ROOM: &str = "den@rooms.tenant.vesta.example";
@@ -48,7 +48,7 @@ pub struct Scene {
     pub endpoints: Endpoints,
     pub database: Database,
     pub outsider: TestClient,
-    user: TestClient,
+    pub user: TestClient,
     ben: TestClient,
     /// A webhook's receiver, which never answers, so that the events stay queued.
     receiver: TcpListener,
@@ -83,7 +83,7 @@ pub async fn join(client: &mut TestClient, room: &str, nick: &str) -> String {
     }
 }
 
-async fn send_message(client: &mut TestClient, kind: &str, to: &str, content: &str) {
+pub async fn send_message(client: &mut TestClient, kind: &str, to: &str, content: &str) {
     let id = client.fresh_id();
     client.send(&format!("<message type='{kind}' to='{to}' id='{id}'>{content}</message>")).await;
 }

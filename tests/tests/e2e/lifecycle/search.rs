@@ -1,4 +1,8 @@
-//! Searches the whole database and the routers' state for a user name, and says in which places it is.
+//! Searches the whole database and the routers' state for a user name, and says in which places it is. `replicated`
+//! extends the search to a cluster's Raft snapshots, which `snapshots` reads.
+
+mod replicated;
+mod snapshots;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
