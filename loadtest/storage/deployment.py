@@ -23,7 +23,9 @@ HTTP = build_opener(ProxyHandler({}))
 PORTS = iter(random.sample(range(10_000, 20_000), 10_000))
 SETTINGS = """
 storage.search_index = true
-clients = { direct_tls = [], require_tls = false, starttls = ["CLIENTS"] }
+clients.direct_tls = []
+clients.require_tls = false
+clients.starttls = ["CLIENTS"]
 limits = { connections_per_address = 100000, connections_per_second = 100000, logins_per_second = 100000 }
 modules.back_end.enabled = true
 modules.inbox.enabled = true
@@ -54,13 +56,14 @@ class Node:
         data.mkdir(exist_ok=True)
         self.data, self.role, self.administration, self.console = data, role, free_address(), free_address()
         self.process: subprocess.Popen[bytes] | None = None
+        self.environment = dict(ENVIRONMENT)
         own = f'name = "{data.name}"\nadministration.http = "{self.administration}"\nconsole.http = "{self.console}"'
         (data / "vesta.toml").write_text(f"{own}\n{settings}")
 
     def start(self) -> None:
         command = [str(VESTA), self.role, f"--data={self.data}", f"--config={self.data}/vesta.toml"]
         with (self.data / "log").open("a") as log:
-            self.process = subprocess.Popen(command, env=ENVIRONMENT, stdout=log, stderr=log)
+            self.process = subprocess.Popen(command, env=self.environment, stdout=log, stderr=log)
 
     def is_ready(self) -> bool:
         if self.process is None or self.process.poll() is not None:
@@ -85,6 +88,7 @@ class Deployment:
 
     def __init__(self, data: Path, url: str | None, shards: int = 0, settings: str = "") -> None:
         self.clients, web = free_address(), free_address()
+        self.cluster_addresses: list[str] = []
         settings += SETTINGS.replace("CLIENTS", self.clients)
         settings += f'storage.url = "{url or "sqlite"}"\nfiles.directory = "{data}/files"\n'
         settings += f'web = {{ http = ["{web}"], public_url = "http://{web}" }}\n'
@@ -94,7 +98,7 @@ class Deployment:
             if not (data / "secrets.key").exists():
                 (data / "secrets.key").write_text(token_hex())
             settings += f'storage.secrets_key_file = "{data}/secrets.key"\n'
-            join = [free_address() for _ in range(3)]
+            self.cluster_addresses = join = [free_address() for _ in range(3)]
             settings += f"[cluster]\njoin = {join}\nshards = {shards}\ninsecure_plain_text = true\n"
             self.routers = [
                 Node(data / f"router{n}", "session-router", f'{settings}listen = "{it}"\naddress = "{it}"')
@@ -114,10 +118,10 @@ class Deployment:
             self.routes = {
                 it["operationId"]: (verb.upper(), path) for path in paths for verb, it in paths[path].items()
             }
+            if self.cluster_addresses:
+                self.wait_until_balanced()
             self.call("role.grant", account=user(0), role="administrator")
-            self.browser.open(
-                f"{self.console}/login", urlencode({"account": user(0), "password": PASSWORD}).encode()
-            ).close()
+            self.log_in_to_console()
         except BaseException:
             self.__exit__()
             raise
@@ -126,6 +130,10 @@ class Deployment:
     def __exit__(self, *_: object) -> None:
         for node in self.nodes:
             node.stop(gracefully=False)
+
+    def log_in_to_console(self) -> None:
+        credentials = urlencode({"account": user(0), "password": PASSWORD})
+        self.browser.open(f"{self.console}/login", credentials.encode()).close()
 
     def start(self, nodes: list[Node]) -> None:
         for node in nodes:

@@ -136,13 +136,14 @@ class Site:
             yield "search_entries (owner, id, words, domain_key)", entries
 
     def transient_tables(self, first_log: int) -> Iterator[tuple[str, Rows]]:
-        """Guests, and empty queues for other servers. They date from tomorrow, so that no guest counts as abandoned."""
+        """Guests, and empty queues for other servers. They date from next week, so that no guest is abandoned."""
         guests = (f"{digest(f'guest{it}')}@{GUEST_HOST}" for it in range(self.accounts // self.accounts_per_guest))
         queues = (f"{HOST}@server{it}.invalid" for it in range(self.accounts // 100))
         values = [(it, "identity:anonymous", b"") for it in guests]
         values += [(f"{digest128(it)}@peer-queue.invalid", "address", it.encode()) for it in queues]
         owners = [owner for owner, _, _ in values]
-        yield "accounts (account, domain, created_at)", ((it, it.split("@")[1], self.now + DAY_MS) for it in owners)
+        next_week = self.now + 7 * DAY_MS
+        yield "accounts (account, domain, created_at)", ((it, it.split("@")[1], next_week) for it in owners)
         yield "logs (number, account)", enumerate(owners, first_log)
         yield "account_data (account, key, value)", iter(values)
 

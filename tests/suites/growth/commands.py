@@ -162,6 +162,8 @@ def nodes(call, n):
 
 def settings(call, n):
     name, closed_port = f"new{n}", "http://127.0.0.1:1"
+    # Early, so that all routers serve it when it gets an account.
+    call("domain.add", name=f"deleted{n}.{HOST}")
     call("token.revoke", id=call("token.create", name=name, role="viewer")["id"])
     call("invite.create", invited=HOST)
     call("invite.revoke", id=call("invite.list newest", sort="expires", descending=True)["items"][0]["id"])
@@ -198,9 +200,8 @@ def settings(call, n):
         call(f"room.{verb}-service", name=name)
     for verb in ("add", "get", "isolate", "unisolate", "suspend", "resume", "remove"):
         call(f"domain.{verb}", name=f"{name}.{HOST}")
-    call("domain.add", name=f"{name}.{HOST}")
-    call("user.add", account=f"tenant@{name}.{HOST}", password=PASSWORD)
-    call("domain.delete", name=f"{name}.{HOST}")
+    call("user.add", account=f"tenant@deleted{n}.{HOST}", password=PASSWORD)
+    call("domain.delete", name=f"deleted{n}.{HOST}")
     call("cluster.postpone-job", name="backfill", minutes=600)
     call("cluster.clear-cache")
 

@@ -42,14 +42,42 @@ UNMEASURED = {
     ),
 }
 
-# Measured operations that may grow.
+# Measured operations that may grow, by dimension.
 MAY_GROW = {
-    "audit.list search": "looks for a substring until its page is full; the console stops after half a second",
-    "page /audit?search=nothing": "scans entries for at most half a second, and offers to continue",
-    "audit.list total": "counts every entry on request",
-    "invite.list": "returns every open invitation, at most 10,000, unless `sort` asks for pages",
-    "job storage-measurement": "sums the size of all stored data, once a day",
-    "job file-scan": "compares all stored files with their records, once a week",
+    "accounts": {
+        "audit.list search": "looks for a substring until its page is full; the console stops after half a second",
+        "page /audit?search=nothing": "scans entries for at most half a second, and offers to continue",
+        "audit.list total": "counts every entry on request",
+        "invite.list": "returns every open invitation, at most 10,000, unless `sort` asks for pages",
+        "job storage-measurement": "sums the size of all stored data, once a day",
+        "job file-scan": "compares all stored files with their records, once a week",
+    },
+    "domains": {},
+    "sessions": {},
+    "sleeping_phones": {},
+    "shards": {},
+}
+
+# What one more of a dimension may hold on a node. Memory is in bytes.
+BUDGETS = {
+    "accounts": {},
+    "domains": {},
+    "sessions": {},
+    "sleeping_phones": {},
+    "shards": {},
+}
+
+# The tables that the soak fills for good, with the most rows for one of its days.
+KEPT_ROWS = {
+    # Administrators still see who wrote a removed account's messages. An erasure deletes the row.
+    "account_ids": 15,
+    # Each archive has a row for each address that it has had messages about, until the archive or that account is erased.
+    "message_holders": 60,
+    # The daily figures of each domain, its clients and its busiest rooms.
+    "statistics": 60,
+    "account_counts": 10,
+    # Levels off only after 100 erasures.
+    "cache_invalidations": 10,
 }
 
 # Source files that use a store and a timer without a `Schedule`. Each reads a fixed number of rows, or the work in progress.

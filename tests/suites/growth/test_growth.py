@@ -1,4 +1,4 @@
-"""No operation may cost more than twice as much on a site of ten times the size."""
+"""No operation may cost more than twice as much on a deployment of ten times the size, in any dimension."""
 
 import asyncio
 import re
@@ -10,31 +10,26 @@ import clients
 import commands
 import pytest
 from deployment import Deployment, wait_until
-from exceptions import MAY_GROW, POLLERS, UNMEASURED
+from exceptions import BUDGETS, MAY_GROW, POLLERS, UNMEASURED
 from generate import generate
-from meter import Meter, growing
+from meter import growing, rising
 from pages import console_pages
-from programs import ROOT, postgres, sql
+from programs import ROOT, sql
 from rows import DAY_MS, HOST, PASSWORD, Site, user
+from sizes import CLUSTER, RETENTION, ROOM_OF_ALL, Size, start
 
-# Enough to fill the first page of every list.
-ACCOUNTS = 2_000
 # The first account of each round. A statement's first run on a connection also reads the catalog, so a count can be too high once.
 ROUNDS = (400, 800, 1200)
-RETENTION = "modules.archive.retention_days"
-
-
-def site(accounts):
-    return Site(
-        accounts,
-        rooms=accounts // 2,
-        groups=accounts // 10,
-        nodes=accounts // 10,
-        files=accounts // 10,
-        messages=accounts * 5,
-        # A search first reads up to 800 accounts of each domain, so the small site needs that many guests too.
-        accounts_per_guest=2,
-    )
+# Metrics name at most this many domains.
+LABELLED_DOMAINS_MAX = 100
+# By how much each level may differ between two deployments of one size.
+LEVEL_NOISE = {
+    "memory": 16 << 20,
+    "tasks": 30,
+    "descriptors": 15,
+    "series": 20,
+    "domains in series": LABELLED_DOMAINS_MAX,
+}
 
 
 @pytest.fixture(autouse=True)
@@ -48,26 +43,23 @@ def postpone_jobs(deployment):
         deployment.call("cluster.postpone-job", name=name, minutes=600)
 
 
-def prepare(stack, data, kind, accounts):
-    url = None if kind == "sqlite" else stack.enter_context(postgres("autovacuum = off", fsync="off"))
-    generate(site(accounts), data, url)
-    deployment = stack.enter_context(Deployment(data, url, shards=6 if kind == "cluster" else 0))
-    deployment.call("setting.set", key=RETENTION, value="144")
-    deployment.catch_up()
-    if url:
-        sql(url, "VACUUM ANALYZE")
-    return Meter(deployment, url)
-
-
 def measure_round(meter, n):
     deployment = meter.deployment
+    if n in meter.rounds:
+        return
+    meter.rounds.add(n)
 
     def call(label, /, **fields):
+        command = label.split()[0]
+        # A release, which shows that this test can fail, lacks the newest commands.
+        if command not in deployment.routes:
+            return None
         with meter(label):
-            return deployment.call(label.split()[0], **fields)
+            return deployment.call(command, **fields)
 
     deployment.wait_until_balanced()
     postpone_jobs(deployment)
+    deployment.log_in_to_console()
     online = [clients.log_in(deployment, user(n + 150))]
     meter.calibrate()
     for path in console_pages():
@@ -78,14 +70,22 @@ def measure_round(meter, n):
     with meter("poll for invalidated caches"):
         time.sleep(1.5)
     online += clients.run(deployment, meter, n + 100)
-    for name in deployment.jobs():
-        with meter(f"job {name}"):
-            deployment.run_job(name)
+    measure_day(meter)
     for run in commands.AFTER_CLIENTS:
         run(call, n)
     with meter("client: login after clearing the caches"):
         online.append(clients.log_in(deployment, user(n + 160)))
     measure_restart(meter, n)
+
+
+def measure_day(meter):
+    """Lets a day pass, so that every job finds a day's work."""
+    with meter("a day passes"):
+        meter.clock.advance()
+        time.sleep(3)
+    for name in meter.deployment.jobs():
+        with meter(f"job {name}"):
+            meter.deployment.run_job(name)
 
 
 def measure_restart(meter, n):
@@ -109,7 +109,10 @@ def measure_restart(meter, n):
     meter.record("start", meter.read_counts())
     meter.take()
     with meter("client: first login after a start"):
-        clients.log_in(deployment, user(n + 190)).client.abort()
+        client = clients.log_in(deployment, user(n + 190))
+    with meter("client: first entry into a room of all accounts"):
+        assert client.join(f"{ROOM_OF_ALL}/{n}")[-1].get("type") == "groupchat"
+        client.client.abort()
     with meter("client: first login of a large group's member"):
         clients.log_in(deployment, user(n + 203)).client.abort()
 
@@ -139,21 +142,53 @@ def measure_expiry(meter):
     assert not sql(meter.url, f"SELECT 1 FROM log_entries WHERE id < {cutoff} AND NOT waiting LIMIT 1")
 
 
+def faults(small, large, dimension, added):
+    """What grows without a listed reason, when the large deployment has `added` more in this dimension."""
+    may_grow = MAY_GROW[dimension]
+    allowances = {unit: noise + added * BUDGETS[dimension].get(unit, 0) for unit, noise in LEVEL_NOISE.items()}
+    found = growing(small, large) | rising(small, large, allowances)
+    return [f"{name}: {cost}" for name, cost in found.items() if name not in may_grow]
+
+
+def measure_until_nothing_grows(small, large, dimension, added):
+    for n in ROUNDS:
+        measure_round(small, n)
+        measure_round(large, n)
+        if not faults(small, large, dimension, added):
+            return
+
+
 @pytest.mark.growth
 @pytest.mark.parametrize("kind", ["sqlite", "postgres", "cluster"])
-def test_cost_follows_the_operation(tmp_path, kind):
+def test_cost_does_not_follow_stored_data(tmp_path, kind):
+    size = Size(shards=CLUSTER.shards if kind == "cluster" else 0)
+    added = 9 * size.accounts
     with ExitStack() as stack:
-        meters = [prepare(stack, tmp_path / f"site{it}", kind, it) for it in (ACCOUNTS, 10 * ACCOUNTS)]
-        for n in ROUNDS:
-            for meter in meters:
-                measure_round(meter, n)
-            if growing(*meters).keys() <= MAY_GROW.keys():
-                break
-        for meter in (it for it in meters if it.url):
+        small = start(stack, tmp_path / "small", size, on_postgres=kind != "sqlite")
+        large = start(stack, tmp_path / "large", size.tenfold("accounts"), on_postgres=kind != "sqlite")
+        measure_until_nothing_grows(small, large, "accounts", added)
+        for meter in (it for it in (small, large) if it.url):
             measure_expiry(meter)
             measure_beside_old_rooms(meter)
-    faults = [f"{name}: {cost}" for name, cost in growing(*meters).items() if name not in MAY_GROW]
-    assert not faults, "\n".join(faults)
+    found = faults(small, large, "accounts", added)
+    assert not found, "\n".join(found)
+
+
+@pytest.fixture(scope="module")
+def small_cluster(tmp_path_factory):
+    with ExitStack() as stack:
+        yield start(stack, tmp_path_factory.mktemp("small"), CLUSTER)
+
+
+@pytest.mark.growth
+@pytest.mark.parametrize("dimension", ["domains", "sessions", "sleeping_phones", "shards"])
+def test_cost_does_not_follow(tmp_path, small_cluster, dimension):
+    added = 9 * getattr(CLUSTER, dimension)
+    with ExitStack() as stack:
+        large = start(stack, tmp_path / "large", CLUSTER.tenfold(dimension))
+        measure_until_nothing_grows(small_cluster, large, dimension, added)
+    found = faults(small_cluster, large, dimension, added)
+    assert not found, "\n".join(found)
 
 
 def test_every_command_is_measured_or_listed(tmp_path):

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -64,4 +65,13 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
     now->tv_nsec = nanoseconds % SECOND;
     if (now->tv_nsec < 0) now->tv_nsec += SECOND, now->tv_sec--;
     return 0;
+}
+
+// PostgreSQL reads the time of day with this function.
+int gettimeofday(struct timeval *now, void *zone) {
+    struct timespec exact;
+    int failed = clock_gettime(CLOCK_REALTIME, &exact);
+    now->tv_sec = exact.tv_sec;
+    now->tv_usec = exact.tv_nsec / 1000;
+    return failed;
 }
