@@ -17,6 +17,7 @@ use tracing::{debug, info};
 
 use super::citus_locations::LocationCache;
 use super::citus_workers::{WorkerId, Workers};
+use super::postgres::Server;
 use super::{Database, PostgresOptions, Readiness};
 use crate::fault::DatabaseFault;
 
@@ -26,6 +27,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval if the database has the extension.
 const CITUS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
+/// How often a router with direct links checks that the workers' metadata is still synced. A worker cannot tell, so
+/// this must be shorter than the move of a shard.
+const SYNC_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+const SELECT_UNSYNCED_WORKERS: &str =
+    "SELECT groupid::bigint FROM pg_dist_node WHERE noderole = 'primary' AND NOT (hasmetadata AND metadatasynced)";
 const SELECT_IF_HAS_EXTENSION: &str = "SELECT 1 FROM pg_extension WHERE extname = 'citus'";
 const SELECT_IF_DISTRIBUTED: &str = "SELECT 1 FROM pg_dist_partition WHERE logicalrelid = to_regclass('log_entries')";
 /// Selects the active workers. Each row also says whether routers may write to workers directly, and identifies the
@@ -112,14 +119,44 @@ impl Database {
             let port = row.get::<i32>("nodeport")? as u16;
             addresses.insert(id, (host, port));
         }
-        Box::pin(server.archive.workers.connect(server, addresses)).await;
+        let unsynced = self.unsynced_workers().await?;
+        Box::pin(server.archive.workers.connect(server, addresses, &unsynced)).await;
         Ok(())
+    }
+
+    /// The workers that the coordinator does not tell when a shard moves. Such a worker goes on accepting writes for a
+    /// shard that has left it.
+    async fn unsynced_workers(&self) -> Result<Vec<WorkerId>, DatabaseFault> {
+        let rows = self.fetch_rows(SELECT_UNSYNCED_WORKERS, &[]).await?;
+        rows.iter().map(|row| row.get("groupid").map(WorkerId)).collect()
     }
 }
 
 /// Checks the archive and its workers periodically.
-pub(crate) async fn watch(database: Arc<Database>, mut readiness: watch::Receiver<Readiness>) {
+pub(crate) async fn watch(database: Arc<Database>, readiness: watch::Receiver<Readiness>) {
     let Database::Postgres(server) = &*database else { return };
+    // These are separate loops, because the first waits for workers that do not answer.
+    tokio::select! {
+        () = watch_layout(&database, server, readiness) => {}
+        () = watch_metadata(&database, &server.archive.workers) => {}
+    }
+}
+
+/// Ends the link to a worker as soon as its metadata is no longer synced.
+async fn watch_metadata(database: &Database, workers: &Workers) {
+    loop {
+        while workers.links().is_empty() {
+            workers.link_opened.notified().await;
+        }
+        sleep(SYNC_CHECK_INTERVAL).await;
+        match database.unsynced_workers().await {
+            Ok(unsynced) => workers.end_links(&unsynced),
+            Err(fault) => debug!(reason = %fault, "cannot check the metadata of the Citus workers"),
+        }
+    }
+}
+
+async fn watch_layout(database: &Database, server: &Server, mut readiness: watch::Receiver<Readiness>) {
     while readiness.wait_for(|it| *it == Readiness::Ready).await.is_ok() {
         let has_extension = server.archive.has_extension.load(Ordering::Relaxed);
         sleep(if has_extension { CITUS_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -18,6 +18,7 @@ use super::citus_link::{Address, Link};
 use super::postgres::Server;
 use super::retry::RetryPolicy;
 use super::{PostgresOptions, Row};
+use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 
 /// After a failure, reads through the coordinator fail for this long without taking a connection.
@@ -27,6 +28,8 @@ const AVOIDANCE_PERIOD: Duration = Duration::from_secs(10);
 /// How long an operation that can do without a worker waits for its answer. This must stay below
 /// `idle_in_transaction_session_timeout`.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+const UNSYNCED: &str = "its Citus metadata is not synced. Run start_metadata_sync_to_node on the coordinator";
 
 /// A worker's `groupid` in `pg_dist_node`. It stays the same after a failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -41,6 +44,7 @@ pub(crate) struct Workers {
     by_id: Mutex<HashMap<WorkerId, Arc<Worker>>>,
     /// The number of each link's connections for reads. With 0, there are no links.
     pub(crate) pool_size: AtomicU32,
+    pub(super) link_opened: Notify,
     forwarded_reads_max: usize,
     outage_timeout: Duration,
 }
@@ -48,7 +52,13 @@ pub(crate) struct Workers {
 impl Workers {
     pub(super) fn new(options: &PostgresOptions) -> Self {
         let forwarded_reads_max = (options.pool_size as usize / 2).max(1);
-        Self { by_id: Mutex::default(), pool_size: 0.into(), forwarded_reads_max, outage_timeout: options.patience }
+        Self {
+            by_id: Mutex::default(),
+            pool_size: 0.into(),
+            link_opened: Notify::new(),
+            forwarded_reads_max,
+            outage_timeout: options.patience,
+        }
     }
 
     /// A worker's state, which is created on first use.
@@ -62,15 +72,22 @@ impl Workers {
         self.by_id.lock().entry(id).or_insert_with(|| Arc::new(new_worker())).clone()
     }
 
-    /// Opens the missing links to these workers, and ends all others.
-    pub(super) async fn connect(&self, server: &Server, addresses: BTreeMap<WorkerId, Address>) {
+    /// Opens the missing links to these workers, except to the `unsynced` ones, and ends all others.
+    pub(super) async fn connect(&self, server: &Server, addresses: BTreeMap<WorkerId, Address>, unsynced: &[WorkerId]) {
         self.end_outdated_links(server, &addresses);
+        self.end_links(unsynced);
         let pool_size = self.pool_size.load(Ordering::Relaxed);
         let missing = || addresses.iter().filter(|(id, _)| self.get(**id).link().is_none());
         let uses_links = pool_size > 0 && server.archive.allows_claims.load(Ordering::Relaxed);
         if uses_links {
-            let attempts =
-                Vec::from_iter(missing().map(|(id, address)| self.open_link(server, *id, address, pool_size)));
+            let attempts = Vec::from_iter(missing().map(|(id, address)| async move {
+                let link = if unsynced.contains(id) {
+                    Err(DatabaseFault::Unsuitable(UNSYNCED.into()))
+                } else {
+                    Link::open(server, id.0, address.clone(), pool_size).await
+                };
+                self.store_link(*id, address, link);
+            }));
             join_all(attempts).await;
         }
         let unlinked = missing().count();
@@ -94,11 +111,16 @@ impl Workers {
         }
     }
 
-    /// Tries to connect to a worker, and stores the link or the reason for the failure.
-    async fn open_link(&self, server: &Server, id: WorkerId, address: &Address, pool_size: u32) {
+    pub(super) fn end_links(&self, workers: &[WorkerId]) {
+        for link in workers.iter().filter_map(|id| self.get(*id).link()) {
+            link.ended.cancel();
+        }
+    }
+
+    /// Stores a worker's new link, or the reason why it has none.
+    fn store_link(&self, id: WorkerId, address: &Address, link: Result<Link, DatabaseFault>) {
         let worker = self.get(id);
         let (host, port) = address;
-        let link = Link::open(server, id.0, address.clone(), pool_size).await;
         match (&link, &*worker.link.lock()) {
             (Ok(_), _) => info!(host, port, "connected to a Citus worker"),
             // The previous attempt has failed too, and has logged that.
@@ -117,6 +139,7 @@ impl Workers {
             Err(fault) => Err(format!("{prefix}{}", fault.to_string().trim_start_matches(&prefix))),
         };
         *worker.link.lock() = Some(outcome);
+        self.link_opened.notify_one();
     }
 
     /// Why links could not be opened, with their addresses.

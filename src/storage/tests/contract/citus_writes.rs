@@ -16,6 +16,7 @@ use vesta_storage::{PostgresOptions, SqlStore};
 use vesta_xmpp::BareJid;
 
 use crate::message_store::{ARCHIVE_QUERY, append, archived_offline_entry, id};
+use crate::own_server::status_text;
 use crate::support::{LEADER_FENCE, TestDatabase, create_account, leader_fence};
 
 /// A store with 16 accounts.
@@ -288,6 +289,28 @@ async fn claims_also_work_through_the_coordinator() {
     let before = cluster.last_two_phase_commit().await;
     cluster.append_to_all(9_000).await;
     assert!(cluster.last_two_phase_commit().await <= before);
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
+async fn worker_is_used_directly_only_while_its_metadata_is_synced() {
+    let cluster = Cluster::distributed().await;
+    let (moved, other) = cluster.accounts_apart().await;
+    let node = format!("FROM pg_dist_node WHERE nodeid = {}", cluster.node_of(moved).await);
+    cluster
+        .run(&format!("SELECT stop_metadata_sync_to_node(nodename, nodeport, clear_metadata => false) {node}"))
+        .await;
+    cluster.move_shard(moved, other).await;
+    cluster.append_to_all(2).await;
+    let stored = cluster.number("SELECT COUNT(*) FROM log_entries").await;
+    let route = status_text(&cluster.store, "route").await;
+
+    // The other tests share this cluster, so restore it before any assertion can fail.
+    cluster.run(&format!("SELECT start_metadata_sync_to_node(nodename, nodeport) {node}")).await;
+    assert_eq!(stored, 32);
+    assert!(route.contains("metadata is not synced"), "{route}");
+    assert_eq!(status_text(&cluster.store, "route").await, "directly to all workers");
     cluster.remove().await;
 }
 
