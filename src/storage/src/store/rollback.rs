@@ -110,12 +110,15 @@ impl SqlStore {
     /// must not get the owner number of such messages. So this adds each missing number to `logs` without an account,
     /// like the message store of a removed account, which is then pruned. Each new row advances the sequence with
     /// `nextval`, because `setval` would need more rights.
+    ///
+    /// Reused numbers can be far apart, so this adds at most 100,000. A new store's number is also checked on its worker.
     async fn retire_lost_owner_numbers(&self) -> Result<(), StoreError> {
         let sql = "SELECT CAST(COALESCE(MAX(owner), 0) AS BIGINT) AS last FROM log_entries";
         let rows = self.reader.fetch_archive_rows(sql, &[]).await?;
         let last = rows.first().map_or(Ok(0), |row| row.get_u64("last"))?;
         let sql = "INSERT INTO logs (number) OVERRIDING SYSTEM VALUE \
-                   SELECT generate_series((SELECT COALESCE(MAX(number), 0) + 1 FROM logs), $1) ON CONFLICT DO NOTHING \
+                   SELECT generate_series((SELECT GREATEST(MAX(number)::bigint, $1 - 100000, 0) + 1 FROM logs), $1) \
+                   ON CONFLICT DO NOTHING \
                    RETURNING nextval(pg_get_serial_sequence('logs', 'number'))";
         self.query(sql, &[last.into()]).await.map(drop)
     }

@@ -18,8 +18,8 @@ static LOCK_LOCATIONS: LazyLock<BulkStatement> =
 /// Draws and locates a new owner number for each account that exists.
 pub(crate) static DRAW_LOCATIONS: LazyLock<BulkStatement> = LazyLock::new(|| {
     locate(
-        "(SELECT account, nextval(pg_get_serial_sequence('logs', 'number'))::integer AS number, 0::bigint AS oldest_id \
-            FROM rows JOIN accounts USING (account)) l",
+        "(SELECT account, free_store_number(nextval(pg_get_serial_sequence('logs', 'number'))::integer) AS number, \
+         0::bigint AS oldest_id FROM rows JOIN accounts USING (account)) l",
     )
 });
 
