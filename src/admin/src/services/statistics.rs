@@ -23,6 +23,9 @@ const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
 /// How much of a large archive is read to estimate its size by domain.
 const ARCHIVE_SAMPLE_BYTES: u64 = 64 << 20;
+/// How many accounts' due activity a router applies after a flush: 200 a second.
+const ACTIVITY_PER_FLUSH_MAX: usize = 2_000;
+const ACTIVITY_PER_REQUEST_MAX: usize = 20_000;
 const CLIENT_NAME_CHARS_MAX: usize = 60;
 
 /// Runs the three periodic jobs, until the router stops.
@@ -56,6 +59,7 @@ async fn flush_periodically(admin: &Admin) {
     loop {
         schedule.wait(FLUSH_INTERVAL).await;
         log_failure(flush(admin).await);
+        log_failure(apply_activity(admin, now(), ACTIVITY_PER_FLUSH_MAX).await);
         // A session that stays open past midnight marks its account as active on the new day.
         let today = now() / DAY_MS;
         if today != day {
@@ -85,9 +89,7 @@ async fn roll_up_and_prune(admin: &Admin, trigger: Trigger) -> Result<()> {
     if !has_turn(admin, trigger, "roll-up", ROLL_UP_INTERVAL_SECONDS).await? {
         return Ok(());
     }
-    for host in admin.hosts() {
-        roll_up(admin, &host).await?;
-    }
+    admin.store.roll_up_hosts(&admin.hosts(), now() / DAY_MS).await?;
     let cutoff = now() - DAY_MS;
     admin.store.delete_counters_before(cutoff).await?;
     admin.store.delete_tokens_before(cutoff).await?;
@@ -115,8 +117,18 @@ pub(crate) fn client_name(session: &Session) -> String {
     site.or_else(prefix).unwrap_or("unknown").chars().take(CLIENT_NAME_CHARS_MAX).collect()
 }
 
+/// Flushes for an administrator who wants current figures, and so also applies activity that is not due yet.
+pub(crate) async fn flush_on_request(admin: &Admin) -> Result<()> {
+    flush(admin).await?;
+    apply_activity(admin, now() + DAY_MS, ACTIVITY_PER_REQUEST_MAX).await
+}
+
+async fn apply_activity(admin: &Admin, due_at: u64, limit: usize) -> Result<()> {
+    Ok(admin.store.apply_activity(due_at, now(), limit).await?)
+}
+
 /// Adds this router's counts to the database.
-pub(crate) async fn flush(admin: &Admin) -> Result<()> {
+async fn flush(admin: &Admin) -> Result<()> {
     // The counts by host, metric and subject.
     let mut sums = BTreeMap::<(String, &str, String), u64>::new();
     let mut active = BTreeMap::new();
@@ -161,7 +173,7 @@ fn newest_client_name(admin: &Admin, account: &BareJid) -> String {
 
 /// Marks accounts as active now. `clients` maps each account to its client's name.
 async fn mark_active(admin: &Admin, clients: BTreeMap<String, String>) -> Result<()> {
-    Ok(admin.store.mark_active(&Vec::from_iter(clients), now()).await?)
+    Ok(admin.store.record_activity(&Vec::from_iter(clients), now()).await?)
 }
 
 /// Computes today's totals of a virtual host.

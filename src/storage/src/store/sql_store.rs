@@ -23,6 +23,7 @@ use crate::statements::account_reads::AccountReads;
 use crate::statements::message_store::cutoffs::Cutoffs;
 use crate::statements::message_store::prune::Pruner;
 use crate::statements::verifiers::SELECT_VERIFIER;
+use crate::store::administration::login_attempts::LoginAppender;
 use crate::writes::checkpoint;
 use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
 use crate::writes::queue::{ByteBudget, WriteQueue};
@@ -51,6 +52,7 @@ pub struct SqlStore {
     pub(crate) verifiers: BatchedRead,
     pub(super) account_reads: AccountReads,
     pub(super) pruner: Pruner,
+    pub(super) login_appender: LoginAppender,
     /// Admits one rewrite of SQLite's full-text index at a time.
     pub(super) index_rewrites: Semaphore,
     /// The file with the key of the stored secrets.
@@ -185,6 +187,7 @@ impl SqlStore {
             verifiers,
             account_reads,
             pruner: Pruner::default(),
+            login_appender: LoginAppender::default(),
             index_rewrites: Semaphore::new(1),
             key_file: PathBuf::new(),
             cutoffs: Cutoffs::default(),

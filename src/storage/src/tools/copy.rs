@@ -62,6 +62,7 @@ pub(crate) const DERIVED_TABLES: &[&str] = &[
     "inbox_chats",
     "inbox_domains",
     "inbox_totals",
+    "settings_versions",
     "user_index",
     "value_mentions",
 ];
@@ -173,7 +174,8 @@ async fn clear_tables(target: &mut PgConnection) -> Result<(), sqlx::Error> {
     target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
     let mut tables = [COPIED_TABLES, DERIVED_TABLES].concat();
     tables.retain(|table| *table != "deployment_secrets");
-    let truncate = format!("TRUNCATE archive_cutoffs, inbox_values, message_claims, {}", tables.join(", "));
+    tables.extend(["archive_cutoffs", "inbox_values", "message_claims", "login_attempts", "pending_activity"]);
+    let truncate = format!("TRUNCATE {}", tables.join(", "));
     target.execute(AssertSqlSafe(truncate)).await?;
     sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
         .persistent(false)

@@ -12,8 +12,9 @@ use crate::support::TestDatabase;
 const ARCHITECTURE: &str = include_str!("../../../../ARCHITECTURE.md");
 
 /// Tables that SQLite's triggers write, but that are not derived. One trigger rewrites an inbox value to fire another,
-/// and a view's trigger inserts a message together with its holder.
-const SOURCE_TABLES: [&str; 2] = ["account_data", "log_entries"];
+/// and a view's trigger inserts a message together with its holder. On PostgreSQL, one deletes a removed account's
+/// login attempts.
+const SOURCE_TABLES: [&str; 3] = ["account_data", "log_entries", "login_attempts"];
 
 /// The tables and views that the SQL writes. Only names are in lower case, so `UPDATE OF` does not match.
 fn write_targets(sql: &str) -> BTreeSet<String> {

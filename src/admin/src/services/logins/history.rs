@@ -169,7 +169,8 @@ pub(crate) async fn delete_expired_periodically(admin: Arc<Admin>) {
 }
 
 async fn delete_expired(admin: &Admin) -> Result<(), StoreError> {
-    let start = retention_start(admin);
+    // A disabled history also loses the partition of the present.
+    let start = if admin.keeps_login_history() { retention_start(admin) } else { u64::MAX };
     // Each call deletes one batch, and returns whether it found any rows.
     while admin.store.delete_logins_before(start).await? {
         tokio::time::sleep(EXPIRY_PAUSE).await;

@@ -50,6 +50,7 @@ pub(crate) enum Request {
     Process,
     Plugins,
     FlushStatistics,
+    RefreshSettings,
     StartTime,
     Jobs(super::jobs::Action),
     Peers {
@@ -113,8 +114,9 @@ impl Admin {
             }
             Request::StartTime => json!((&self.router.config.name, self.started_at)),
             Request::Jobs(action) => json!(super::jobs::apply_locally(self, &action).await),
+            Request::RefreshSettings => json!(self.refresh_settings().await?),
             Request::Plugins => json!(self.plugin_hub.statuses()),
-            Request::FlushStatistics => json!(crate::services::statistics::flush(self).await?),
+            Request::FlushStatistics => json!(crate::services::statistics::flush_on_request(self).await?),
         })
     }
 }

@@ -5,25 +5,29 @@
 //! - [`user_index`], [`user_search`], `user_statements`: the index of names and email addresses; the account lists, and
 //!   their SQL
 //! - `member_search`, `member_statements`: the lists of a large group's members, and their SQL
-//! - [`logins`]: the login history
+//! - [`logins`], `login_attempts`, `activity`: the login history; its appended part; when accounts were last active
 //! - [`recovery_emails`]: the addresses for password reset links
 //! - `idempotency_keys`: the keys of requests that must take effect once
 //! - `port`: the statements available to modules' commands
 //! - [`settings`]: run-time settings, domains and bans
 //! - `domains`: what is stored under a domain's name
 //! - [`webhooks`]: the webhooks' queue
-//! - `statistics`, `counters`, `reports`: daily statistics; shared counters; the states of bridges and directories
+//! - `statistics`, `roll_up`: daily statistics; those that are derived from the counts of accounts
+//! - `counters`, `reports`: shared counters; the states of bridges and directories
 
 pub mod access;
+mod activity;
 mod counters;
 mod domains;
 mod idempotency_keys;
+pub(super) mod login_attempts;
 pub mod logins;
 mod member_search;
 mod member_statements;
 mod port;
 pub mod recovery_emails;
 mod reports;
+mod roll_up;
 pub mod settings;
 mod statistics;
 pub mod user_index;

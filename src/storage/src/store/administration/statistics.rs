@@ -15,7 +15,7 @@ use crate::store::partitions::ArchiveSample;
 use crate::store::query::number_list;
 
 /// The maximum number of rows that one statement writes.
-const ROWS_PER_STATEMENT: usize = 500;
+pub(super) const ROWS_PER_STATEMENT: usize = 500;
 /// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition
 /// maintenance.
 const MESSAGES_PER_STATEMENT: u64 = 2_000;
@@ -51,44 +51,6 @@ impl SqlStore {
             self.query(sql, &[json!(rows).to_string().as_str().into(), now.into()]).await?;
         }
         Ok(())
-    }
-
-    /// Stores a host's account and client statistics for the day `today`, from the counts that triggers maintain.
-    pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
-        self.roll_up_accounts(host, today).await?;
-        self.roll_up_clients(host, today).await?;
-        self.trim_room_statistics(host, today - 1).await
-    }
-
-    /// Stores the numbers of all, new and active accounts. Each row of `figures` names a statistic and its day, and
-    /// then the counter and the range of days that it sums.
-    async fn roll_up_accounts(&self, host: &str, today: u64) -> Result<(), StoreError> {
-        // Recount yesterday's new accounts too, because some may have been created after yesterday's last roll-up.
-        let sql = "WITH figures (name, of_day, counted, first_day, last_day) AS (VALUES ('accounts', $2, 'accounts', 0, 0), \
-                   ('new_accounts', $2, 'created', $2, $2), ('new_accounts', $2 - 1, 'created', $2 - 1, $2 - 1), \
-                   ('daily_active', $2, 'seen', $2, $2 + 1), ('monthly_active', $2, 'seen', $2 - 29, $2 + 1)) \
-                   INSERT INTO statistics (domain, metric, day, subject, value) SELECT $1, name, of_day, '', (SELECT COALESCE(SUM(value), 0) \
-                   FROM account_counts WHERE domain = $1 AND metric = counted AND day BETWEEN first_day AND last_day) \
-                   FROM figures WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
-        self.query(sql, &[host.into(), today.into()]).await.map(drop)
-    }
-
-    /// Replaces today's numbers of users of the 100 most used clients, over the last 30 days.
-    async fn roll_up_clients(&self, host: &str, today: u64) -> Result<(), StoreError> {
-        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2";
-        self.query(sql, &[host.into(), today.into()]).await?;
-        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
-        SELECT $1, 'client', $2, client, SUM(value) AS users FROM account_counts \
-        WHERE domain = $1 AND metric = 'seen' AND day BETWEEN $2 - 29 AND $2 + 1 \
-        GROUP BY client HAVING SUM(value) > 0 ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
-        self.query(sql, &[host.into(), today.into()]).await.map(drop)
-    }
-
-    /// Keeps only the 100 busiest rooms of a day.
-    async fn trim_room_statistics(&self, host: &str, day: u64) -> Result<(), StoreError> {
-        let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
-        (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";
-        self.query(sql, &[host.into(), day.into()]).await.map(drop)
     }
 
     /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after

@@ -37,7 +37,12 @@ impl SqlStore {
         let sql = "SELECT a.account, a.created_at, COALESCE(s.seen_at, 0) AS seen_at, s.client, l.account AS locked FROM accounts a \
                LEFT JOIN account_activity s ON s.account = a.account LEFT JOIN account_locks l ON l.account = a.account \
                WHERE a.account = $1";
-        self.query(sql, &[account.as_str().into()]).await?.first().map(read_user).transpose()
+        let rows = self.query(sql, &[account.as_str().into()]).await?;
+        let Some(mut user) = rows.first().map(read_user).transpose()? else { return Ok(None) };
+        // A large site records activity only once a day.
+        let last_login = self.last_appended_login(account, user.last_seen_at.unwrap_or(0)).await?;
+        user.last_seen_at = last_login.or(user.last_seen_at);
+        Ok(Some(user))
     }
 
     /// How many accounts a domain has, and how many of them are locked.

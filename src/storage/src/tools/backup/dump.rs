@@ -73,6 +73,9 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
     if layout::is_true(source, "to_regclass('inbox_values') IS NOT NULL").await? {
         merge_worker_tables(source, &mut target).await?;
     }
+    if layout::is_true(source, "to_regclass('login_attempts') IS NOT NULL").await? {
+        merge_login_attempts(source, &mut target).await?;
+    }
     // On Citus, the workers' messages can be newer than their index, so the restored database must index them again.
     let has_holders_index = tables.iter().any(|table| table == "message_holders");
     if has_holders_index && Layout::read(source, layout::MESSAGES).await? != Layout::Local {
@@ -95,7 +98,8 @@ async fn create_target(path: &Path, version: i64) -> sqlx::Result<SqliteConnecti
 /// The tables in Vesta's PostgreSQL schema that are neither among `tables` nor one of Vesta's PostgreSQL-only tables.
 async fn find_foreign_tables(source: &mut PgConnection, tables: Vec<String>) -> sqlx::Result<Vec<String>> {
     let sql = "SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname::text <> ALL($1) \
-               AND relname NOT IN ('archive_cutoffs', 'archive_maintenance', 'inbox_values', 'message_claims') \
+               AND relname NOT IN ('archive_cutoffs', 'archive_maintenance', 'inbox_values', 'message_claims', \
+               'login_attempts', 'pending_activity') \
                AND obj_description(oid, 'pg_class') IS DISTINCT FROM 'vesta: work table' \
                AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = 'accounts'::regclass) ORDER BY 1";
     sqlx::query_scalar(sql).persistent(false).bind(tables).fetch_all(source).await
@@ -116,6 +120,21 @@ async fn merge_worker_tables(source: &mut PgConnection, target: &mut SqliteConne
                UPDATE logs SET last_id = c.last_id FROM message_claims c WHERE number = owner AND logs.last_id < c.last_id; \
                PRAGMA secure_delete = ON; DROP TABLE inbox_values; DROP TABLE message_claims";
     target.execute(sql).await.map(drop)
+}
+
+/// Adds the attempts that only PostgreSQL appends to the entries of `login_history`. A view with a trigger merges each
+/// row as it arrives, so that the file does not hold them all.
+async fn merge_login_attempts(source: &mut PgConnection, target: &mut SqliteConnection) -> sqlx::Result<()> {
+    let sql = "CREATE TEMP VIEW login_attempts (owner, address, method, outcome, attempts, last_at, was_delayed, generation) \
+               AS SELECT 0, '', '', '', 0, 0, 0, 0; \
+               CREATE TEMP TRIGGER attempt_added INSTEAD OF INSERT ON login_attempts BEGIN \
+               INSERT INTO login_history SELECT account, new.last_at / 3600000, new.address, new.method, new.outcome, \
+               new.attempts, new.last_at, new.was_delayed, new.generation FROM logs WHERE number = new.owner AND account IS NOT NULL \
+               ON CONFLICT DO UPDATE SET attempts = attempts + excluded.attempts, last_at = max(last_at, excluded.last_at), \
+               was_delayed = iif(excluded.last_at < last_at, was_delayed, excluded.was_delayed), \
+               generation = iif(excluded.last_at < last_at, generation, excluded.generation); END";
+    target.execute(sql).await?;
+    copy_rows(source, target, "login_attempts", "TRUE").await
 }
 
 /// Copies one table. A table that Citus has distributed is read a few owners at a time, because the coordinator buffers

@@ -16,6 +16,7 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
     ("pending_erasures", "an erasure in progress"),
     ("pending_renames", "a rename in progress"),
     ("runtime_settings", "a setting or a ban, all of which each node keeps in memory"),
+    ("settings_versions", "a concurrent writer of settings"),
     ("sso_roles", "an administrator"),
 ];
 
@@ -36,6 +37,12 @@ pub const UNSENT_STATEMENTS: &[&str] = &[
     "WITH rows (account, key) AS (SELECT unnest($1::text[]), unnest($2::text[])) \
      UPDATE account_data SET value = value WHERE (account, key) IN (SELECT account, key FROM rows)",
     "SELECT DISTINCT CAST(owner AS BIGINT) AS owner FROM log_entries WHERE waiting AND owner IN ($1, $2)",
+    // This is sent only on a large site.
+    "WITH rows (name, address, method, outcome, attempts, last_at, was_delayed, generation) AS (SELECT $1::text, '', '', '', 1, 1, 0, 0) \
+     INSERT INTO login_attempts (owner, address, method, outcome, attempts, last_at, was_delayed, generation) \
+     SELECT number, address, method, outcome, attempts, last_at, was_delayed, generation FROM rows, \
+     LATERAL (SELECT number FROM logs WHERE account = name LIMIT 1) l \
+     WHERE (SELECT created_at FROM accounts WHERE account = name) <= last_at",
     // These are sent only on Citus.
     "WITH rows (owner) AS (SELECT unnest($1::bigint[])) \
      SELECT account, owner FROM rows, LATERAL (SELECT account FROM logs WHERE number = owner OFFSET 0) l WHERE account IS NOT NULL",
@@ -62,6 +69,7 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("message_holders_of_rooms", "last_id >= $1"),
     ("catalog_stale", "change_id <> 0"),
     ("login_history_by_hour", "hour <= $1"),
+    ("pending_activity_by_time", "due_at <= $"),
 ];
 
 /// Indexes that only the routers of earlier releases need.
@@ -69,8 +77,7 @@ pub const RETAINED_INDEXES: &[&str] = &["account_activity_by_time", "accounts_by
 
 /// The first parameters' types for the statements that contain a text, where PostgreSQL cannot infer them.
 pub const PARAMETER_TYPES: &[(&str, &str)] = &[
-    ("WITH figures", "(text, bigint)"),
-    ("SELECT $1, 'client', $2", "(text, bigint)"),
+    ("WITH hosts (host)", "(text, bigint)"),
     ("AS cursor_key", "(text, text, text, text, text, text, bigint, text, bigint, text, text, bigint)"),
     ("LIMIT $10 + 0", "(text, text, text, text, text, text, text, text, bigint, bigint)"),
     ("UPDATE collection_items SET value = $1 ||", "(bytea, bytea)"),
@@ -100,6 +107,7 @@ pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
     scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
     scan("account_data", "WHERE key = 'lock-until' AND account IN", "only accounts with a timed lock have the key"),
     scan("account_data", "d WHERE key = $2 AND substr(account", "the key names one user, group or device"),
+    scan("account_data", "AS due FROM account_data WHERE key = $1", "the key names the few entities that are due"),
     scan("account_data", "SELECT key AS term", "each key names one member"),
     scan("account_data", "SELECT domain = $1 AND created_at < $2", "a released method that only extensions call"),
     scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),

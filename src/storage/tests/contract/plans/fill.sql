@@ -27,6 +27,10 @@ INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM 
 INSERT INTO account_counts (domain, metric, day, client, value) SELECT domain, 'seen', n / 20, 'client' || n % 20, 1 FROM users;
 INSERT INTO recovery_emails SELECT account, account, 'user' FROM users;
 INSERT INTO login_history SELECT account, n % 700, '192.0.2.1', 'PLAIN', 'success', 1, n, 0, 0 FROM users;
+CREATE TABLE login_attempts_0 PARTITION OF login_attempts FOR VALUES FROM (0) TO (86400000);
+INSERT INTO login_attempts SELECT n, 1, 0, 0, n, '192.0.2.1', 'PLAIN', 'success' FROM users;
+SELECT gin_clean_pending_list(relid) FROM pg_partition_tree('login_attempts_by_owner') WHERE isleaf;
+INSERT INTO pending_activity SELECT n % 8, n, n, 'client' FROM users;
 INSERT INTO pending_removals SELECT 'former' || account FROM users;
 INSERT INTO admin_tokens SELECT md5(account), CASE WHEN n % 500 = 0 THEN 'api' ELSE 'session' END, '', account, '', domain, n, n FROM users;
 INSERT INTO admin_counters SELECT 'login:' || account, 1, n FROM users;

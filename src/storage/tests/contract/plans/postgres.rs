@@ -144,7 +144,7 @@ fn bound(column: &str, condition: &str) -> Bound {
     let column = normalize(column);
     let condition = normalize(condition);
     let has = |operator: &str| condition.contains(&format!("{column} {operator}"));
-    if has("=") || has("@@") || has("IS NULL") {
+    if has("=") || has("@@") || has("&&") || has("IS NULL") {
         Bound::Equal
     } else if has(">") && has("<") {
         Bound::Between

@@ -7,7 +7,7 @@ use vesta_engine::catalog::{CatalogEntry, CatalogQuery, ORDERS_MAX};
 use vesta_engine::inbox_index::{End, Selection};
 use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::rename::Rename;
-use vesta_engine::store::Change;
+use vesta_engine::store::{Change, DomainRetention};
 use vesta_engine::{Store, StoreError};
 use vesta_storage::administration::logins::StoredLogin;
 use vesta_storage::administration::user_index::IndexedProfile;
@@ -46,7 +46,10 @@ pub async fn run(store: &SqlStore) -> Outcome {
     let delivery = NewDelivery { id: "1".into(), event: "login", body: "{}".into(), created_at: NOW.0 };
     store.queue_deliveries("hook", &[delivery], NOW.0).await?;
     import_account(store).await?;
+    store.roll_up_statistics(DOMAIN, 100).await?;
     store.log_prune(DOMAIN, id(0), 1).await?;
+    let retention = |domain, cutoff| DomainRetention { domain, cutoff, is_service: false, is_led: true };
+    store.due_pruning(&[retention(DOMAIN, id(0)), retention("kept.example", StoredId(0))], NOW).await?;
     rename_and_erase(store, &account).await
 }
 
@@ -92,6 +95,7 @@ async fn list_rooms(store: &SqlStore) -> Outcome {
     for key in ["room", "member:juliet"] {
         store.data_count(DOMAIN, key).await?;
         store.data_by_account(DOMAIN, key, None, 1).await?;
+        store.domains_with_value(key).await?;
         vesta_management::Database::values_in_domain(store, DOMAIN, key, "a".."b", 1).await?;
     }
     store.write(LEADER_FENCE, &room, vec![Change::DataPut { key: "retention-days".into(), value: "1".into() }]).await?;
@@ -160,7 +164,9 @@ async fn list_users(store: &SqlStore, account: &BareJid) -> Outcome {
         was_delayed: false,
         generation: 0,
     };
-    store.add_logins(&[login]).await.map(drop)
+    store.add_logins(&[login]).await?;
+    store.logins(account).await?;
+    store.user(account).await.map(drop)
 }
 
 async fn use_audit_log(store: &SqlStore) -> Outcome {
