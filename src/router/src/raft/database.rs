@@ -222,6 +222,14 @@ impl Database {
         }
     }
 
+    /// Starts to move the memtables' content to tables, in the background.
+    pub(crate) fn rotate_memtables(&self) -> Result<(), fjall::Error> {
+        for keyspace_id in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
+            self.keyspace(keyspace_id).rotate_memtable()?;
+        }
+        Ok(())
+    }
+
     #[cfg(test)]
     pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
         [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots]

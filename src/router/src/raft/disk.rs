@@ -53,6 +53,7 @@ impl Disk {
         let writer = Writer {
             database: database.clone(),
             integrity_mark: IntegrityMark { last_durable_batch: mark.batch_number, ..mark },
+            memtables_rotated_at: Instant::now(),
         };
         let thread = std::thread::Builder::new()
             .name("raft-log".to_owned())
@@ -246,6 +247,7 @@ struct Writer {
     database: Database,
     /// The integrity mark of the last batch, except that `last_durable_batch` already has the value for the next batch.
     integrity_mark: IntegrityMark,
+    memtables_rotated_at: Instant,
 }
 
 impl Writer {
@@ -286,6 +288,10 @@ impl Writer {
         if sync {
             RAFT_METRICS.sync_duration.observe(started.elapsed());
             self.integrity_mark.last_durable_batch = self.integrity_mark.batch_number;
+        }
+        if !is_last && self.memtables_rotated_at.elapsed() >= MEMTABLE_AGE_MAX {
+            self.memtables_rotated_at = Instant::now();
+            self.database.rotate_memtables()?;
         }
         Ok(())
     }
@@ -361,6 +367,9 @@ const BUSY_WRITES_PER_SECOND: usize = 40;
 const GROUP_COMMIT_DELAY: Duration = Duration::from_millis(6);
 /// With this many queued writes, a busy writer syncs at once instead of waiting for more.
 const GROUP_COMMIT_WRITES: usize = 64;
+/// A memtable keeps every version of its records until it is flushed, and takes about three times its nominal size. By
+/// their size limit alone, the memtables of a router under light load would grow for hours.
+const MEMTABLE_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// A batch accepts no more writes once it holds this many bytes.
 const WRITE_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
