@@ -6,6 +6,9 @@ use crate::Each;
 
 /// The namespace of these requests, and of stored file records.
 pub const NAMESPACE: &str = "urn:vesta:upload";
+/// The name of the JSON request that asks any host's service for all hosts that have [`Due`] owners. Routers before
+/// protocol version 11 refuse it with `bad-request`.
+pub const DUE_HOSTS_NAME: &str = "urn:vesta:upload:due-hosts";
 
 crate::shard_requests! {
     pub enum Request in NAMESPACE;

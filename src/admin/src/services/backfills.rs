@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use vesta_common::jobs::{Schedule, Trigger};
+use vesta_engine::DomainKind;
 use vesta_storage::SqlStore;
 use vesta_wire::levels;
 use vesta_xmpp::BareJid;
@@ -64,7 +65,8 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 async fn advance(admin: &Arc<Admin>, trigger: Trigger) -> Result<Duration> {
     let router = &admin.router;
     let started = Instant::now();
-    let first_host = admin.hosts().iter().min().and_then(|host| BareJid::parse(host).ok());
+    let first_host =
+        router.engine().routes().domains(DomainKind::Host).next().and_then(|host| BareJid::parse(host).ok());
     let has_level = |level: u32| router.config.is_single_node() || router.feature_level() >= level;
     let is_upgraded = has_level(levels::INDEX_TABLES);
     // One router does this for the cluster: the leader of the first host's shard.

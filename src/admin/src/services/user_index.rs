@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use vesta_common::jobs::{Schedule, Trigger};
+use vesta_engine::Store;
 use vesta_modules::xep0054_vcard::summary::Summary;
 use vesta_storage::administration::user_index::{BATCH_ENTRIES, IndexedProfile, StaleEntry};
 use vesta_xmpp::BareJid;
@@ -29,7 +30,15 @@ pub(crate) async fn update_periodically(admin: Arc<Admin>) {
     loop {
         let is_requested = schedule.wait(UPDATE_INTERVAL).await == Trigger::Request;
         let time_limit = if is_requested { Duration::MAX } else { UPDATE_INTERVAL };
-        for host in admin.hosts() {
+        // The store logs a database outage itself.
+        if admin.store.is_away() {
+            continue;
+        }
+        let domains = admin.store.domains_with_stale_users().await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot check the index of users; trying again later");
+            BTreeSet::new()
+        });
+        for host in domains.into_iter().filter(|domain| admin.require_host(domain).is_ok()) {
             let leads_host = BareJid::parse(&host).is_ok_and(|host| admin.router.leads_shard_of(&host));
             if !leads_host {
                 continue;

@@ -11,6 +11,7 @@ pub mod deployment;
 pub(crate) mod downloads;
 pub(crate) mod limits;
 pub mod nodes;
+pub(crate) mod per_engine;
 pub mod setting_details;
 pub mod settings;
 pub(crate) mod total_cache;

@@ -21,7 +21,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     declarations
         .define("room.send", "POST /rooms/{room}/messages", Role::Administrator, text, send_to_room)
         .allow_back_end_chat();
-    declarations.define_job(NAME, idempotency::PRUNE_INTERVAL, idempotency::prune);
+    declarations.define_due_job(NAME, idempotency::PRUNE_INTERVAL, idempotency::hosts_with_keys, idempotency::prune);
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -4,6 +4,7 @@
 //!
 //! The *holder* of a key is the stored record of the request that has taken it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vesta_engine::{Timestamp, submission};
@@ -103,6 +104,10 @@ fn digest<const N: usize>(parts: [&str; N]) -> String {
 /// Keys that were taken before this time, in milliseconds since 1970, have expired.
 fn expiry_cutoff(call: &CommandContext) -> u64 {
     call.now().0.saturating_sub(KEY_LIFETIME_MS)
+}
+
+pub(super) async fn hosts_with_keys(call: CommandContext) -> Result<BTreeSet<String>> {
+    Ok(call.database().domains_with_idempotency_keys().await?)
 }
 
 /// The job that deletes a host's expired and surplus keys.

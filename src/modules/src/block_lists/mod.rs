@@ -10,6 +10,7 @@
 
 mod commands;
 mod filter;
+mod next_check;
 mod stored;
 mod subscriber;
 

@@ -15,10 +15,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
 use super::RESPONSE_BYTES_MAX;
+use super::next_check::NextCheck;
 use super::stored::{Entries, Source, Status, parse_entry};
 use crate::entity::payload_of;
 
-const FETCH_INTERVAL_MS: u64 = 3_600_000;
+pub(super) const FETCH_INTERVAL_MS: u64 = 3_600_000;
 const RETRY_INTERVAL_MS: u64 = 60_000;
 /// Connection managers can learn of a new list a few seconds after the routers. Until then they refuse its large
 /// response.
@@ -30,7 +31,7 @@ const PAGE_SIZE: usize = 250;
 const STEPS: [&str; 3] = ["subscriptions", "subscribe", "items"];
 
 pub(super) fn register(sources: Vec<Source>, hooks: &mut Hooks) {
-    let subscriber = Arc::new(Subscriber { sources, fetches: Mutex::default() });
+    let subscriber = Arc::new(Subscriber { sources, fetches: Mutex::default(), next_check: NextCheck::default() });
     register_json::<Refresh, _>(hooks, subscriber.clone());
     hooks.interceptors.push(subscriber);
 }
@@ -39,6 +40,7 @@ struct Subscriber {
     sources: Vec<Source>,
     /// The fetches in progress, by the list's name.
     fetches: Mutex<BTreeMap<String, Fetch>>,
+    next_check: NextCheck,
 }
 
 /// A fetch in progress. The list keeps its last problem until the fetch has ended.
@@ -77,6 +79,8 @@ impl Respond<Refresh, Error> for Subscriber {
             }
             statuses.push((source.name(), source.status(context).await?));
         }
+        let first_due_at = statuses.iter().map(|(_, status)| due_at(status)).min();
+        self.next_check.set(&context.host.domain, first_due_at.unwrap_or(0));
         Ok(statuses)
     }
 }
@@ -160,6 +164,7 @@ impl Subscriber {
                 self.fetches().remove(&source.name());
                 if is_too_large {
                     schedule_retry(context, source, &error).await?;
+                    self.next_check.set(&context.host.domain, 0);
                 }
                 report(context, source, error).await?;
             }
@@ -238,14 +243,16 @@ async fn schedule_retry(context: &Context<'_>, source: &Source, problem: &str) -
     save_status(context, source, Status { retry_at: Some(context.now().0 + delay), ..status }).await
 }
 
-/// Whether it is time to fetch a list again.
-fn is_due(status: &Status, now: u64) -> bool {
-    if let Some(retry_at) = status.retry_at {
-        return now >= retry_at;
-    }
+/// When to fetch a list again.
+fn due_at(status: &Status) -> u64 {
     let has_succeeded = status.fetched_at >= status.attempted_at;
     let interval = if has_succeeded { FETCH_INTERVAL_MS } else { RETRY_INTERVAL_MS };
-    now.abs_diff(status.attempted_at) > interval
+    status.retry_at.unwrap_or(status.attempted_at + interval)
+}
+
+fn is_due(status: &Status, now: u64) -> bool {
+    let has_clock_gone_back = status.attempted_at > now + RETRY_INTERVAL_MS;
+    now >= due_at(status) || has_clock_gone_back
 }
 
 /// Applies `<items/>`, `<purge/>` or `<delete/>`.

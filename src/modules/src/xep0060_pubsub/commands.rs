@@ -1,6 +1,8 @@
 //! The administrators' commands for the service's nodes. Each command sends XEP-0060 requests to the node from the
 //! service's own JID.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::catalog::CatalogRow;
@@ -68,7 +70,11 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("pubsub.purge", "DELETE /domains/{domain}/nodes/{node}/items", Operator, text, purge);
     let text = "Delete node. Its items and subscriptions are deleted too.";
     it.define("pubsub.delete", "DELETE /domains/{domain}/nodes/{node}", Operator, text, delete);
-    it.define_job("pubsub", UPDATE_INTERVAL, update_catalog);
+    it.define_due_job("pubsub", UPDATE_INTERVAL, stale_catalogs, update_catalog);
+}
+
+async fn stale_catalogs(call: CommandContext) -> Result<BTreeSet<String>> {
+    Ok(call.database().domains_with_stale_entries(NODES.key).await?)
 }
 
 async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {

@@ -8,11 +8,16 @@
 //! record. Only a completed sweep of the folder postpones it, so a failed sweep is repeated. An entity of an earlier
 //! release gets its marker from the managers' scan of all folders.
 
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
-use vesta_engine::shard_request::upload::{DueOwners, FileList};
+use vesta_engine::shard_request::upload::{DUE_HOSTS_NAME, DueOwners, FileList};
 use vesta_engine::store::Change;
+use vesta_management::coded;
+use vesta_management::request::{Request, Respond};
 
+use super::Upload;
 use super::records::{self, FileRecord};
 
 const KEY_PREFIX: &str = "upload-due:";
@@ -58,6 +63,38 @@ pub(super) async fn save(context: &Context<'_>, record: &FileRecord) -> Result<(
     let mut changes = no_later_than(context, record.expires_at).await?;
     changes.push(record.to_change());
     context.write(changes).await
+}
+
+/// Asks for the hosts that have owners that are due.
+#[derive(Serialize, Deserialize)]
+pub(super) struct DueHosts {}
+
+impl Request for DueHosts {
+    const NAME: &'static str = DUE_HOSTS_NAME;
+    type Response = Vec<String>;
+}
+
+#[async_trait]
+impl Respond<DueHosts, coded::Error> for Upload {
+    async fn respond(&self, context: &mut Context<'_>, _: DueHosts) -> coded::Result<Vec<String>> {
+        let now = records::now_seconds(context);
+        let mut hosts = Vec::new();
+        for marker in context.store().first_markers(KEY_PREFIX.trim_end_matches(':')).await? {
+            if let Some((host, seconds)) = parse_marker(&marker)
+                && seconds <= now
+            {
+                hosts.push(host.to_owned());
+            }
+        }
+        Ok(hosts)
+    }
+}
+
+/// A marker's host and time.
+fn parse_marker(key: &str) -> Option<(&str, u64)> {
+    let (rest, _owner) = key.strip_prefix(KEY_PREFIX)?.rsplit_once(':')?;
+    let (host, seconds) = rest.rsplit_once(':')?;
+    Some((host, seconds.parse().ok()?))
 }
 
 /// A page of the host's owners that are due.

@@ -11,7 +11,8 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
-use vesta_engine::shard_request::upload::{FileRequest, Purge, Request, Resolved, Slot};
+use vesta_engine::shard_request::upload::{DUE_HOSTS_NAME, FileRequest, Purge, Request, Resolved, Slot};
+use vesta_management::request::answer_json;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
@@ -121,6 +122,9 @@ impl Service for Upload {
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
+        if request.namespace() == DUE_HOSTS_NAME {
+            return answer_json::<due::DueHosts, _>(self, context, request).await;
+        }
         let is_set = true;
         // The service's own address handles the requests that concern no single owner. An owner's entity has the rest.
         let is_at_service = is_service_itself(&context.account.jid);

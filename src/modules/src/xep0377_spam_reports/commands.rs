@@ -1,5 +1,7 @@
 //! Lists spam reports for administrators, and erases the reports about an account.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,7 +22,11 @@ use crate::erasure::{erase_from_values, refers_to};
 pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", list_reports);
     it.define_account_data(ReportsAboutAccount);
-    it.define_job("spam_reports", UPDATE_INTERVAL, update_catalog);
+    it.define_due_job("spam_reports", UPDATE_INTERVAL, stale_catalogs, update_catalog);
+}
+
+async fn stale_catalogs(call: CommandContext) -> Result<BTreeSet<String>> {
+    Ok(call.database().domains_with_stale_entries(REPORTERS.key).await?)
 }
 
 async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {

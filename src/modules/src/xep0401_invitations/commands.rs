@@ -1,5 +1,6 @@
 //! The administrators' commands for invitations, their expiry, and their erasure.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -28,8 +29,18 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     let text = "Create invitation. It needs modules.invitations.accounts.";
     it.define("invite.create", "POST /invitations", UserManager, text, invite);
     it.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    it.define_job("invitations", Duration::from_secs(6 * 3600), delete_expired_invitations);
+    it.define_due_job(
+        "invitations",
+        Duration::from_secs(6 * 3600),
+        services_with_expired_invitations,
+        delete_expired_invitations,
+    );
     it.define_account_data(AccountInvitations);
+}
+
+async fn services_with_expired_invitations(call: CommandContext) -> Result<BTreeSet<String>> {
+    let bound = DateTime::from_unix_ms(call.now().0).to_string();
+    Ok(call.database().domains_with_expired_entries(CATALOG_KEY, &bound).await?)
 }
 
 /// Deletes a host's expired invitations. It pages backwards from the current time through the catalog's first order,

@@ -3,6 +3,7 @@
 //! A *fixed* key, such as `vcard`, is common in every domain, so the index `account_data_by_domain` has it together
 //! with its domain. A key with a colon names one user, group or device, so the index `account_data_by_key` suffices.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -11,6 +12,7 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
+use super::due_domains::read_due;
 use crate::database::{Row, Value, bind_by_name, read_account_jid};
 
 /// The part of `account` after its `@`, in both dialects. `rtrim` removes all trailing characters other than `@`, which
@@ -46,6 +48,31 @@ static RANGE: LazyLock<Statement> = LazyLock::new(|| {
         "AND account >= $start AND account < $end ORDER BY account LIMIT $limit + 0",
     )
 });
+
+/// For a fixed key, this skips from one domain's first index entry to the next domain's. `A` sorts right after `@`.
+static DOMAINS: LazyLock<Statement> = LazyLock::new(|| {
+    let entry = format!("key || '@' || {DOMAIN}");
+    let entry_after = |bound: &str| {
+        format!(
+            "(SELECT {entry} FROM account_data WHERE {entry} > {bound} AND {entry} < $1 || 'A' \
+             AND key NOT LIKE '%:%' ORDER BY {entry} LIMIT 1)"
+        )
+    };
+    let first = entry_after("$1 || '@'");
+    let next = entry_after("entry");
+    Statement {
+        for_fixed_key: format!(
+            "WITH RECURSIVE found (entry) AS (SELECT {first} UNION ALL SELECT {next} FROM found WHERE entry IS NOT NULL) \
+             SELECT substr(entry, length($1) + 2) AS due FROM found WHERE entry IS NOT NULL"
+        ),
+        for_other_key: format!("SELECT {DOMAIN} AS due FROM account_data WHERE key = $1"),
+    }
+});
+
+/// The domains in which an account has a value under `key`.
+pub(super) async fn domains(store: &SqlStore, key: &str) -> Result<BTreeSet<String>, StoreError> {
+    read_due(store, DOMAINS.sql(key), &[key.into()]).await
+}
 
 /// The number of a domain's accounts that have a value under `key`.
 pub(super) async fn count(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {

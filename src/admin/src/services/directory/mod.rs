@@ -6,6 +6,7 @@
 //! | `state` | the report, and the state between synchronizations |
 //! | `plan` | the groups, room members and roles that should exist |
 //! | `preview`, `removal` | what the plan would remove, and whether that waits for confirmation |
+//! | `pending_count` | the metric of the removals that wait |
 //! | `accounts` | creates, updates and disables accounts |
 //! | `roles`, `groups`, `rooms` | apply the plan |
 //!
@@ -15,6 +16,7 @@
 
 mod accounts;
 mod groups;
+mod pending_count;
 mod plan;
 mod preview;
 mod removal;
@@ -42,6 +44,7 @@ pub(crate) use self::state::{Report, cached_state, load_state};
 use self::state::{SyncState, save_state};
 use crate::error::{Result, no_domain};
 use crate::state::Admin;
+use crate::state::per_engine::PerEngine;
 use crate::types::{Domain, Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -52,44 +55,32 @@ const LEASE_ATTEMPTS_PER_INTERVAL: u64 = 20;
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
     let mut last_lease_attempt = BTreeMap::<String, u64>::new();
+    let mut hosts_with_directory = PerEngine::<Vec<String>>::default();
     let schedule = Schedule::new("directory");
     loop {
         let trigger = schedule.wait(POLL_INTERVAL).await;
-        let mut due = Vec::new();
+        let hosts = hosts_with_directory.get(&admin.router.engine(), |_| {
+            let hosts = admin.hosts_with_provider(ldap::PROVIDER_NAME);
+            pending_count::retain(&hosts);
+            hosts
+        });
         let has_joined_cluster = admin.router.feature_level() > 0;
-        let hosts = if has_joined_cluster { admin.hosts_with_provider(ldap::PROVIDER_NAME) } else { Vec::new() };
-        for host in hosts.into_iter().filter(|host| !admin.is_suspended(host)) {
-            let Ok(settings) = admin.identity_settings(&host) else { continue };
+        if !has_joined_cluster {
+            continue;
+        }
+        let mut due = Vec::new();
+        for host in hosts.iter().filter(|host| !admin.is_suspended(host)) {
+            let Ok(settings) = admin.identity_settings(host) else { continue };
             let interval = settings.ldap.sync_interval.0;
             let attempt_interval_ms = interval.as_millis() as u64 / LEASE_ATTEMPTS_PER_INTERVAL;
-            let is_attempt_due = last_lease_attempt.get(&host).is_none_or(|at| at + attempt_interval_ms < now());
+            let is_attempt_due = last_lease_attempt.get(host).is_none_or(|at| at + attempt_interval_ms < now());
             if trigger == Trigger::Request || is_attempt_due {
                 last_lease_attempt.insert(host.clone(), now());
-                due.push(synchronize_if_due(&admin, host, interval, trigger));
+                due.push(synchronize_if_due(&admin, host.clone(), interval, trigger));
             }
         }
-        let has_attempted = !join_all(due).await.is_empty();
-        // Without any directory, the update resets the metric to zero.
-        if has_attempted || admin.hosts_with_provider(ldap::PROVIDER_NAME).is_empty() {
-            update_metric(&admin).await;
-        }
+        join_all(due).await;
     }
-}
-
-/// Updates the metric of the removals that wait for confirmation. They are read from the database, because another
-/// router may have synchronized.
-async fn update_metric(admin: &Admin) {
-    let mut count = 0;
-    for host in admin.hosts_with_provider(ldap::PROVIDER_NAME) {
-        match cached_state(admin, &host).await {
-            Ok(state) => count += state.report.pending_removal.as_ref().map_or(0, PendingRemoval::count),
-            Err(error) => {
-                tracing::debug!(host, %error, "cannot read the directory's pending removals");
-                return;
-            }
-        }
-    }
-    vesta_identity::metrics::set_pending_removals(count);
 }
 
 /// Synchronizes the host if that is this router's turn. On the timer, the first router to raise a counter holds the
@@ -104,6 +95,11 @@ async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration
     };
     if is_due && let Err(error) = synchronize(admin, &host, None).await {
         tracing::warn!(host, %error, "cannot synchronize with the directory; retrying");
+    }
+    // Another router may have synchronized.
+    match cached_state(admin, &host).await {
+        Ok(state) => pending_count::record(&host, &state.report),
+        Err(error) => tracing::debug!(host, %error, "cannot read the directory's pending removals"),
     }
 }
 
@@ -132,7 +128,7 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     }
     state.report = Report { finished: Some(Time(now())), pending_removal: pending, ..report };
     save_state(admin, host, &state).await?;
-    update_metric(admin).await;
+    pending_count::record(host, &state.report);
     Ok(state.report)
 }
 

@@ -1,5 +1,6 @@
 //! Implements [`Store`] in memory.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
@@ -351,6 +352,12 @@ impl Store for MemoryStore {
             bytes += collection.len() + key.len() + value.len();
         }
         Ok(bytes as u64)
+    }
+
+    async fn domains_with_value(&self, key: &str) -> Result<BTreeSet<String>, StoreError> {
+        let data = self.begin_call("domains_with_value")?;
+        let owners = data.accounts.iter().filter(|(_, row)| row.values.contains_key(key));
+        Ok(owners.map(|(account, _)| account.domain().to_owned()).collect())
     }
 
     async fn data_by_account(

@@ -31,6 +31,8 @@ pub mod senders;
 mod subscriptions;
 mod user_rooms;
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 use vesta_engine::Engine;
@@ -67,8 +69,15 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     user_rooms::declare(declarations);
     history::declare(declarations);
     subscriptions::declare(declarations);
-    declarations.define_job(MODULE_NAME, crate::catalog::UPDATE_INTERVAL, maintain);
+    declarations.define_due_job(MODULE_NAME, crate::catalog::UPDATE_INTERVAL, services_to_maintain, maintain);
     declarations.define_account_data(personal_data::RoomPersonalData);
+}
+
+async fn services_to_maintain(call: CommandContext) -> Result<BTreeSet<String>> {
+    let mut services = call.database().domains_with_stale_entries(super::directory::ROOMS.key).await?;
+    services.extend(super::kept_archives::due_services(&call).await?);
+    services.extend(super::mucsub::ended::due_services(&call).await?);
+    Ok(services)
 }
 
 /// The periodic job for a host's room services: updates the catalog of rooms, removes empty kept archives, and prunes

@@ -44,9 +44,9 @@ impl SqlStore {
         self.query(sql, &[]).await?.iter().map(setting).collect()
     }
 
-    /// The number of settings and the sum of their change times. Callers compare the pair to detect changes.
+    /// A pair of numbers that changes with each change of the settings. Reading it costs one row.
     pub async fn settings_fingerprint(&self) -> Result<(u64, u64), StoreError> {
-        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
+        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(version), 0) AS BIGINT) AS sum FROM settings_versions";
         let rows = self.query(sql, &[]).await?;
         let Some(row) = rows.first() else { return Ok((0, 0)) };
         Ok((row.number("count")?, row.number("sum")?))
