@@ -44,6 +44,7 @@ pub mod views;
 
 pub use config::{LogLocation, QueueLimits, RouterConfig};
 pub use metrics::RouterMetrics;
+pub use metrics::services::LABELLED_DOMAINS_MAX;
 pub use router::Router;
 pub use routing::{Dialers, RouterCore, RouterParts};
 pub use start::LinkAcceptor;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use vesta_engine::DomainKind;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::{NodeId, ShardId};
 
 use crate::metrics::cache::CACHE_METRICS;
 use crate::metrics::queues;
+use crate::metrics::services::{CountsByService, ServiceSeries};
 use crate::raft::{Group, Machine};
 use crate::router::Router;
 
@@ -22,11 +22,12 @@ const LEADERLESS_AFTER: Duration = Duration::from_secs(3);
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
     let local = async {
+        let mut service_series = ServiceSeries::default();
         loop {
             sample_queues(&router);
             sample_shards(&router);
             sample_peers(&router);
-            sample_services(&router);
+            service_series.publish(&router.metrics, router.engine().routes(), count_services(&router));
             let used_bytes = router.rebalance_caches();
             CACHE_METRICS.used_bytes.set(used_bytes as i64);
             CACHE_METRICS.limit_bytes.set(router.config.cache_bytes as i64);
@@ -90,17 +91,22 @@ fn sample_peers(router: &Router) {
 }
 
 /// Counts each service's entities and records in the shards that this router leads.
-fn sample_services(router: &Router) {
-    for service in router.engine().routes().domains(DomainKind::Service) {
-        let counts: Vec<_> = router
-            .active_shard_leaders()
-            .iter()
-            .map(|it| it.state.read(|state| state.entities().entity_and_record_counts(service)))
-            .collect();
-        let entity_count = counts.iter().map(|(entities, _)| *entities).sum();
-        let record_count = counts.iter().map(|(_, records)| *records).sum();
-        router.metrics.set_service_counts(service, entity_count, record_count);
+fn count_services(router: &Router) -> CountsByService {
+    let mut services = CountsByService::new();
+    for leader in router.active_shard_leaders() {
+        leader.state.read(|state| {
+            for (entity, records) in state.entities().record_counts() {
+                // Only a service's first entity allocates its name.
+                let counts = match services.get_mut(entity.domain()) {
+                    Some(counts) => counts,
+                    None => services.entry(entity.domain().to_owned()).or_default(),
+                };
+                counts.entities += 1;
+                counts.records += records;
+            }
+        });
     }
+    services
 }
 
 /// The number of entries in a group's log that this replica has not applied.

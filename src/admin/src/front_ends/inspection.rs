@@ -7,8 +7,7 @@ use vesta_router::inspection::InspectionHandler;
 use vesta_wire::administration::AdministrationError;
 
 use crate::state::Admin;
-use crate::state::nodes::{Directive, ExtendedReport};
-use crate::state::settings::Entry;
+use crate::state::nodes::ExtendedReport;
 
 #[async_trait]
 impl InspectionHandler for Admin {
@@ -39,17 +38,16 @@ impl Admin {
         let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
         let extended: ExtendedReport = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
-        // The manager gets the settings only if this router has loaded them, and the manager's copy differs.
-        let needs_settings = !settings_hash.is_empty() && settings_hash != extended.report.settings_hash;
-        let settings = needs_settings.then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
-        let is_rebalancing = extended.report.rebalancing.is_some();
-        let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
-        let is_router_stable = is_rebalancing && self.is_router_stable();
-        let order = self.nodes.receive_report(manager, extended);
-        let acme_retries = self.nodes.take_acme_retries(manager);
-        json!(Directive { settings_hash, settings, order, acme_retries, is_router_stable, load_reports })
-            .to_string()
-            .into()
+        let mut answer = self.nodes.answer_with_settings(&extended, &settings_hash, &entries);
+        if extended.report.rebalancing.is_some() {
+            answer.directive.load_reports = self.load_reports_except(manager);
+            answer.directive.is_router_stable = self.is_router_stable();
+        }
+        let (order, parts_version) = self.nodes.receive_report(manager, extended);
+        answer.directive.order = order;
+        answer.directive.acme_retries = self.nodes.take_acme_retries(manager);
+        answer.parts_version = Some(parts_version);
+        json!(answer).to_string().into()
     }
 
     /// The load reports of the other linked connection managers. The links decide, because a dead manager's link ends

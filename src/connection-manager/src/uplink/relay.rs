@@ -183,9 +183,9 @@ impl Uplink {
         matches!(response, Ok(Ok(response)) if !response.is_empty())
     }
 
-    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. Returns
+    /// Sends a report to every linked router, and returns their ids and responses in the order of the ids. Returns
     /// `None` if routers are linked, but all of them are too old to take reports.
-    pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
+    pub(crate) async fn exchange_reports(&self, mut report_for: impl FnMut(u64) -> Bytes) -> Option<Vec<(u64, Bytes)>> {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();
         links.retain(|link| link.version >= levels::RELAY);
@@ -194,12 +194,14 @@ impl Uplink {
             return None;
         }
         links.sort_by_key(|link| link.node);
-        let requests = links.iter().map(|link| {
-            tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER_PEER, report.clone()))
-        });
-        let outcomes = futures_util::future::join_all(requests).await;
+        let mut requests = Vec::new();
+        for link in &links {
+            let request = self.relay_through(link, Relay::ROUTER_PEER, report_for(link.node.0));
+            requests.push(tokio::time::timeout(PROBE_INTERVAL / 2, request));
+        }
+        let outcomes = links.iter().zip(futures_util::future::join_all(requests).await);
         // Skip the routers that have timed out or failed.
-        Some(outcomes.into_iter().filter_map(|outcome| outcome.ok()?.ok()).collect())
+        Some(outcomes.filter_map(|(link, outcome)| Some((link.node.0, outcome.ok()?.ok()?))).collect())
     }
 
     /// Sends a request through one router, and probes the recipient periodically until the response arrives.

@@ -6,6 +6,7 @@
 //! | `raft` | commits, the log and snapshots of all Raft groups |
 //! | `cache` | the caches of offline accounts |
 //! | `health`, `peers` | the cluster's health; the queues for other servers |
+//! | `services` | the services' entities and records |
 //! | `set` | the macro that declares them |
 
 pub(crate) mod cache;
@@ -13,6 +14,7 @@ pub(crate) mod health;
 mod peers;
 pub mod queues;
 pub(crate) mod raft;
+pub(crate) mod services;
 mod set;
 
 use std::sync::atomic::{AtomicU64, Ordering};

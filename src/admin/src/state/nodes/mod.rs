@@ -1,8 +1,11 @@
 //! Stores the status reports that each connection manager sends to every router, and defines the routers' responses.
 
+mod changes;
 mod history;
 pub mod outcomes;
 pub mod process;
+pub mod report_parts;
+mod settings_feed;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -12,10 +15,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_notice::Notice;
 
+use self::changes::Changes;
 use self::history::LoadHistory;
 pub(crate) use self::history::TimeRange;
 use self::outcomes::Outcomes;
 use self::process::Process;
+use self::report_parts::Part;
+pub use self::settings_feed::SettingsRequest;
+use self::settings_feed::{RowKey, SettingsFeed};
 use super::settings::Entry;
 use crate::types::{Time, now};
 
@@ -118,6 +125,15 @@ pub struct ExtendedReport {
     /// The cause of each name's last failed ACME order, with its code.
     #[serde(default)]
     pub acme_errors: BTreeMap<String, Notice>,
+    /// The version of the [parts](report_parts) that a report can leave out. Empty from an earlier release.
+    #[serde(default)]
+    parts_version: String,
+    /// Set if the report has only these parts.
+    #[serde(default)]
+    changed_parts: Option<Changes<Part>>,
+    /// Which settings the answer should have.
+    #[serde(default)]
+    pub settings_request: SettingsRequest,
 }
 
 /// An administrator's order to stop or restart a connection manager.
@@ -148,6 +164,20 @@ pub struct Directive {
     pub load_reports: Vec<serde_json::Value>,
 }
 
+/// A [`Directive`] with the fields that it cannot gain, because all of its own are public.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ExtendedDirective {
+    /// The fields that every release reads.
+    #[serde(flatten)]
+    pub(crate) directive: Directive,
+    /// The version of the report's [parts](report_parts) that the router has now. `None` from an earlier release.
+    #[serde(default)]
+    pub parts_version: Option<String>,
+    /// Set if [`Directive::settings`] has only these rows.
+    #[serde(default)]
+    changed_settings: Option<Changes<RowKey>>,
+}
+
 /// Names of certificates, each with the time of the failed order to repeat, in milliseconds since 1970.
 pub type AcmeRetries = BTreeMap<String, Option<u64>>;
 
@@ -160,15 +190,18 @@ struct State {
     /// The last report of each connection manager.
     reports: BTreeMap<String, ReceivedReport>,
     acme_retries_by_manager: BTreeMap<String, AcmeRetries>,
-    acme_errors_by_manager: BTreeMap<String, BTreeMap<String, Notice>>,
+    settings: SettingsFeed,
     history: LoadHistory,
     /// The connection managers that stopped reporting while they had sessions, with the time of their last report.
     lost: VecDeque<(String, u64)>,
 }
 
+#[derive(Default)]
 struct ReceivedReport {
     received_at: u64,
     report: Report,
+    acme_errors: BTreeMap<String, Notice>,
+    parts_version: String,
     /// The order that goes into the answer to the manager's next report.
     pending_order: Option<Order>,
 }
@@ -187,7 +220,6 @@ impl State {
         self.lost.retain(|(name, at)| at + LOST_LIFETIME_MS > now && !self.reports.contains_key(name));
         self.lost.truncate(LOST_MANAGERS_MAX);
         self.acme_retries_by_manager.retain(|name, _| self.reports.contains_key(name));
-        self.acme_errors_by_manager.retain(|name, _| self.reports.contains_key(name));
     }
 
     fn total_load(&self) -> Load {
@@ -203,20 +235,41 @@ impl Nodes {
         state
     }
 
-    /// Stores a report, and returns the pending order for that connection manager, if any.
-    pub(crate) fn receive_report(&self, manager: &str, report: ExtendedReport) -> Option<Order> {
-        let ExtendedReport { report, acme_errors } = report;
+    /// The part of an answer that concerns the settings. `hash` and `entries` are those that this router has applied.
+    pub(crate) fn answer_with_settings(
+        &self,
+        report: &ExtendedReport,
+        hash: &str,
+        entries: &[Entry],
+    ) -> ExtendedDirective {
+        let feed = &mut self.0.lock().settings;
+        feed.update(hash, entries);
+        feed.answer(report.settings_request, &report.report.settings_hash)
+    }
+
+    /// Stores a report. Returns the pending order for that connection manager, if any, and the version of the report's
+    /// parts that this router has now.
+    pub(crate) fn receive_report(&self, manager: &str, mut extended: ExtendedReport) -> (Option<Order>, String) {
         let mut state = self.0.lock();
         let now = now();
-        let order = state.reports.get(manager).and_then(|previous| previous.pending_order);
+        let previous = state.reports.remove(manager).unwrap_or_default();
+        let ReceivedReport { report, acme_errors, parts_version, pending_order: order, .. } = previous;
+        extended.complete(ExtendedReport { report, acme_errors, parts_version, ..ExtendedReport::default() });
+        let ExtendedReport { mut report, acme_errors, parts_version, .. } = extended;
         // The manager gets the order only in this answer, so its report cannot show the drain yet.
-        let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
-        state.reports.insert(manager.to_owned(), ReceivedReport { received_at: now, report, pending_order: None });
-        state.acme_errors_by_manager.insert(manager.to_owned(), acme_errors);
+        report.is_draining |= order.is_some();
+        let received = ReceivedReport {
+            received_at: now,
+            report,
+            acme_errors,
+            parts_version: parts_version.clone(),
+            pending_order: None,
+        };
+        state.reports.insert(manager.to_owned(), received);
         state.remove_expired();
         let total = state.total_load();
         state.history.record(now, &total);
-        order
+        (order, parts_version)
     }
 
     /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of
@@ -246,7 +299,7 @@ impl Nodes {
     }
 
     pub(crate) fn acme_error(&self, manager: &str, name: &str) -> Option<Notice> {
-        self.0.lock().acme_errors_by_manager.get(manager)?.get(name).cloned()
+        self.0.lock().reports.get(manager)?.acme_errors.get(name).cloned()
     }
 
     pub(crate) fn reports(&self) -> Vec<(String, Report)> {
