@@ -10,7 +10,7 @@
 //! | [`pool`] | resource pools with a quota per address, account or server |
 //! | [`logins`] | login attempts on their way to the login history |
 //! | [`backoff`] | the delays between retries |
-//! | [`jobs`] | the schedules of periodic jobs |
+//! | [`jobs`], [`pacing`] | the schedules of periodic jobs; how fast they work off a backlog |
 //! | [`text`] | sanitizing and escaping untrusted text |
 //! | [`tls`] | the trusted CAs for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
@@ -21,6 +21,7 @@ pub mod client_address;
 pub mod http;
 pub mod jobs;
 pub mod logins;
+pub mod pacing;
 pub mod per_address;
 pub mod pool;
 pub mod proxy_protocol;

@@ -1,31 +1,26 @@
-//! Prunes expired archive entries. Each host and service is pruned by the leader of its domain's shard.
+//! Prunes expired archive entries, and those of removed accounts.
+//!
+//! Once a minute, each router asks the store which domains have messages to prune. It then works on the message stores
+//! of the shards that it leads, so the rate grows with the routers. Only the database's speed limits a router's rate:
+//! it rests after each step in proportion to the step's time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use vesta_common::jobs::Schedule;
-use vesta_engine::DomainKind;
+use vesta_common::pacing::rest_after;
+use vesta_engine::store::{DomainRetention, Expiry, PruningPart, PruningTask};
+use vesta_engine::{DomainKind, StoreError, Timestamp};
 use vesta_wire::ids::shard_of;
 
 use crate::clock;
 use crate::router::Router;
 
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
-/// Entries per batch.
-const PRUNE_BATCH_SIZE: u32 = 500;
-/// The pause between batches.
-const BATCH_PAUSE: Duration = Duration::from_millis(200);
-
-/// Whose retention a batch applies.
-#[derive(Clone, Copy)]
-enum Retention {
-    /// The retention period of the whole domain.
-    Domain,
-    /// The retention periods of the rooms and other service entities that have their own.
-    Entities,
-}
+/// The most entries that one step deletes. On SQLite, messages wait for each of its statements.
+const ENTRIES_PER_STEP: u32 = 1_000;
 
 /// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
@@ -35,51 +30,82 @@ pub async fn run(router: Arc<Router>) {
     loop {
         schedule.wait(next_pass.saturating_duration_since(Instant::now())).await;
         next_pass = Instant::now() + PRUNE_INTERVAL;
-        let routes = router.engine().routes().clone();
-        let domains = routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service));
-        let mut jobs = VecDeque::from_iter(domains.map(|domain| (domain, Retention::Domain)));
-        jobs.extend(routes.domains(DomainKind::Service).map(|service| (service, Retention::Entities)));
-        prune_round_robin(jobs, |(domain, retention)| prune_batch(&router, domain, retention)).await;
+        let now = clock::now();
+        match find_tasks(&router, now).await {
+            Ok(tasks) => work_round_robin(tasks.iter().collect(), |task| step(&router, task, now)).await,
+            Err(error) => tracing::warn!(%error, "cannot find the archives to prune; will retry"),
+        }
     }
 }
 
-/// Prunes one batch of each domain, and further ones until the next pass is due. A batch also tells the store the
-/// domain's cutoff, by which it hides expired messages and drops partitions, so one domain's backlog must not delay the
-/// others.
-async fn prune_round_robin<D: Copy, F: Future<Output = bool>>(
-    mut domains: VecDeque<D>,
-    mut prune_batch: impl FnMut(D) -> F,
-) {
+fn own_part(router: &Router) -> PruningPart {
+    let shards = router.active_shard_leaders().iter().map(|leader| leader.shard.0).collect();
+    PruningPart { shards, shard_count: router.shard_count() }
+}
+
+/// Tells the store the domains' cutoffs, by which it hides expired messages and drops partitions. Returns the tasks
+/// that are due.
+async fn find_tasks(router: &Router, now: Timestamp) -> Result<Vec<PruningTask>, StoreError> {
+    let part = own_part(router);
+    if part.shards.is_empty() {
+        return Ok(Vec::new());
+    }
+    let engine = router.engine();
+    let mut domains = Vec::new();
+    for kind in [DomainKind::Host, DomainKind::Service] {
+        for domain in engine.routes().domains(kind) {
+            domains.push(DomainRetention {
+                domain,
+                cutoff: engine.archive_cutoff(domain, now),
+                is_service: kind == DomainKind::Service,
+                is_led: part.shards.contains(&shard_of(domain, part.shard_count).0),
+            });
+        }
+    }
+    router.store.due_pruning(&domains, now).await
+}
+
+/// Takes one step of each task, and further ones until the next pass is due. So one domain's backlog delays neither
+/// the other domains nor the next cutoffs.
+async fn work_round_robin<T: Copy, F: Future<Output = bool>>(mut tasks: VecDeque<T>, mut step: impl FnMut(T) -> F) {
     let next_pass = Instant::now() + PRUNE_INTERVAL;
-    while let Some(domain) = domains.pop_front() {
-        let has_more = prune_batch(domain).await;
+    while let Some(task) = tasks.pop_front() {
+        let started = Instant::now();
+        let has_more = step(task).await;
         if has_more {
-            sleep(BATCH_PAUSE).await;
+            rest_after(started.elapsed()).await;
             if Instant::now() < next_pass {
-                domains.push_back(domain);
+                tasks.push_back(task);
             }
         }
     }
 }
 
-/// Prunes one batch, if this router leads the domain's shard. Returns whether it has more to prune in the domain.
-async fn prune_batch(router: &Router, domain: &str, retention: Retention) -> bool {
-    if router.active_shard_leader(shard_of(domain, router.shard_count())).is_none() {
+/// Takes one step of a task from the pass that began at `planned_at`. Returns whether the task needs another.
+async fn step(router: &Router, task: &PruningTask, planned_at: Timestamp) -> bool {
+    let part = own_part(router);
+    if part.shards.is_empty() || is_outdated(router, task, planned_at) {
         return false;
     }
-    let outcome = match retention {
-        Retention::Domain => router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await,
-        Retention::Entities => router.store.prune_entities(domain, clock::now(), PRUNE_BATCH_SIZE).await,
-    };
-    match outcome {
-        Ok(deleted) => {
-            router.metrics.archive_entries_pruned.inc_by(deleted);
-            deleted >= u64::from(PRUNE_BATCH_SIZE)
+    match router.store.prune_step(task, &part, ENTRIES_PER_STEP).await {
+        Ok(step) => {
+            router.metrics.archive_entries_pruned.inc_by(step.deleted);
+            step.has_more
         }
         Err(error) => {
-            tracing::warn!(domain, %error, "cannot prune the archives; will retry");
+            tracing::warn!(?task, %error, "cannot prune the archives; will retry");
             false
         }
+    }
+}
+
+/// Whether an administrator has extended the domain's retention since the task was planned.
+fn is_outdated(router: &Router, task: &PruningTask, planned_at: Timestamp) -> bool {
+    match task {
+        PruningTask::Expired(domain, Expiry::Before(id) | Expiry::Survivors(id)) => {
+            router.engine().archive_cutoff(domain, planned_at) < *id
+        }
+        PruningTask::Expired(_, Expiry::PerEntity(_)) | PruningTask::RemovedAccounts => false,
     }
 }
 
@@ -87,14 +113,28 @@ async fn prune_batch(router: &Router, domain: &str, retention: Retention) -> boo
 mod tests {
     use super::*;
 
+    /// Runs a pass in which each step takes `step_time`, and returns the task of each step.
+    async fn pass(step_time: Duration) -> Vec<&'static str> {
+        let mut steps = Vec::new();
+        let pass = work_round_robin(["endless", "small"].into(), |task| {
+            steps.push(task);
+            async move {
+                tokio::time::sleep(step_time).await;
+                task == "endless"
+            }
+        });
+        tokio::time::timeout(PRUNE_INTERVAL + 4 * step_time, pass).await.expect("the pass ends");
+        steps
+    }
+
     #[tokio::test(start_paused = true)]
     async fn backlog_delays_neither_other_domains_nor_the_next_pass() {
-        let mut batches = Vec::new();
-        let pass = prune_round_robin(["endless", "small"].into(), |domain| {
-            batches.push(domain);
-            std::future::ready(domain == "endless")
-        });
-        tokio::time::timeout(PRUNE_INTERVAL + 2 * BATCH_PAUSE, pass).await.expect("the pass ends");
-        assert_eq!(batches[..4], ["endless", "small", "endless", "endless"]);
+        assert_eq!(pass(Duration::from_secs(1)).await[..4], ["endless", "small", "endless", "endless"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pass_uses_a_third_of_the_time_however_fast_the_database_is() {
+        assert!((20..=22).contains(&pass(Duration::from_millis(1_000)).await.len()));
+        assert!((1_800..=2_002).contains(&pass(Duration::from_millis(10)).await.len()));
     }
 }

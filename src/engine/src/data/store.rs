@@ -1,6 +1,7 @@
 //! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an
 //! in-memory version.
 
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
@@ -18,7 +19,10 @@ use super::time::Timestamp;
 
 pub use super::credentials::{AccessChange, Credentials, Verifier};
 pub use super::fence::Fence;
-pub use super::retention::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
+pub use super::retention::{
+    DomainRetention, Expiry, PruningPart, PruningStep, PruningTask, RETENTION_DAYS_KEY, parse_retention_days,
+    retention_cutoff,
+};
 pub use super::store_change::{ALL_POSITIONS, Change, UNFINISHED_IMPORT_KEY};
 pub use super::store_error::StoreError;
 pub use super::store_records::{
@@ -274,6 +278,35 @@ pub trait Store: Send + Sync + 'static {
         Ok(0)
     }
 
+    /// Begins a pruning pass, and returns the tasks that may have something to delete. By default, a router prunes
+    /// the domains whose shards it leads.
+    async fn due_pruning(
+        &self,
+        domains: &[DomainRetention<'_>],
+        now: Timestamp,
+    ) -> Result<Vec<PruningTask>, StoreError> {
+        let mut tasks = Vec::new();
+        for retention in domains.iter().filter(|it| it.is_led) {
+            tasks.push(PruningTask::Expired(retention.domain.into(), Expiry::Before(retention.cutoff)));
+            if retention.is_service {
+                tasks.push(PruningTask::Expired(retention.domain.into(), Expiry::PerEntity(now)));
+            }
+        }
+        Ok(tasks)
+    }
+
+    /// Deletes at most `limit` of a task's messages, preferably in the router's own part.
+    async fn prune_step(&self, task: &PruningTask, _part: &PruningPart, limit: u32) -> Result<PruningStep, StoreError> {
+        let deleted = match task {
+            PruningTask::RemovedAccounts => self.log_prune("", StoredId(0), limit).await?,
+            PruningTask::Expired(domain, Expiry::Before(id) | Expiry::Survivors(id)) => {
+                self.log_prune(domain, *id, limit).await?
+            }
+            PruningTask::Expired(domain, Expiry::PerEntity(now)) => self.prune_entities(domain, *now, limit).await?,
+        };
+        Ok(PruningStep { deleted, has_more: deleted >= u64::from(limit) })
+    }
+
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit
     /// of `query`. `None` if the store has no search index.
     async fn log_search(
@@ -306,6 +339,18 @@ pub trait Store: Send + Sync + 'static {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError>;
+
+    /// The domains in which an account or service entity has a value under `key`. If the key contains a colon, all of
+    /// its values are read.
+    async fn domains_with_value(&self, _key: &str) -> Result<BTreeSet<String>, StoreError> {
+        Err(StoreError::Broken("this store cannot list the domains that have a value".into()))
+    }
+
+    /// Each domain's first key of the form `PREFIX:DOMAIN:TIME:NAME`, at any account. `TIME` has 20 digits, and `NAME`
+    /// has no colon.
+    async fn first_markers(&self, _prefix: &str) -> Result<BTreeSet<String>, StoreError> {
+        Err(StoreError::Broken("this store cannot list a range of keys".into()))
+    }
 
     /// The first `limit` keys of any account that lie strictly between `after` and `before`, in order.
     async fn keys_between(&self, _after: &str, _before: &str, _limit: u32) -> Result<Vec<String>, StoreError> {
@@ -360,6 +405,11 @@ pub trait Store: Send + Sync + 'static {
         _account: &BareJid,
     ) -> Result<Vec<(String, Bytes)>, StoreError> {
         self.data_with_prefix(owner, prefix).await
+    }
+
+    /// The domains in which [`Store::data_mentioning`] may find a value. `None` if the store has no index for `prefix`.
+    async fn domains_mentioning(&self, _prefix: &str, _: &BareJid) -> Result<Option<BTreeSet<String>>, StoreError> {
+        Ok(None)
     }
 
     /// The values that the account or service entity `holder` stores, and whose keys end in `:` and the address of

@@ -1,5 +1,6 @@
 //! Implements [`Store`]. Reads run here, and writes go through [`crate::writes::writer`].
 
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
 use super::accounts::{access, grants};
@@ -17,6 +18,7 @@ use vesta_engine::rename::{PendingRename, Rename};
 use vesta_engine::store::{
     ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
 };
+use vesta_engine::store::{DomainRetention, Expiry, PruningPart, PruningStep, PruningTask};
 use vesta_engine::store::{GroupChanges, GroupLogPosition, ValuesByAccount};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
@@ -24,9 +26,8 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::message_holders::stores::MessageStore;
 use super::worker_values::WORKER_KEYS;
-use super::{SqlStore, catalog, values_by_key};
+use super::{SqlStore, catalog, due_domains, values_by_key};
 use crate::fault::DatabaseFault;
-use crate::statements::message_store::due::Expiry;
 use crate::statements::message_store::{offline, state};
 use crate::writes::home::Home;
 use crate::writes::operation::{Operation, OperationOutput};
@@ -65,6 +66,14 @@ impl Store for SqlStore {
         account: &BareJid,
     ) -> Result<Vec<(String, Bytes)>, StoreError> {
         self.find_mentioning_values(owner, prefix, account).await
+    }
+
+    async fn domains_mentioning(
+        &self,
+        prefix: &str,
+        account: &BareJid,
+    ) -> Result<Option<BTreeSet<String>>, StoreError> {
+        self.find_mentioning_domains(prefix, account).await
     }
 
     async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -325,12 +334,23 @@ impl Store for SqlStore {
     }
 
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
-        let expiry = self.cutoffs.publish(&self.reader, host, before).await?;
-        self.pruner.prune_batch(&self.reader, host, expiry, limit).await
+        self.prune_domain(host, before, limit.into()).await
     }
 
     async fn prune_entities(&self, service: &str, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
-        self.pruner.prune_expired(&self.reader, service, Expiry::PerEntity(now), limit.into()).await
+        self.prune_up_to(&PruningTask::Expired(service.into(), Expiry::PerEntity(now)), limit.into()).await
+    }
+
+    async fn due_pruning(
+        &self,
+        domains: &[DomainRetention<'_>],
+        now: Timestamp,
+    ) -> Result<Vec<PruningTask>, StoreError> {
+        self.find_pruning_tasks(domains, now).await
+    }
+
+    async fn prune_step(&self, task: &PruningTask, part: &PruningPart, limit: u32) -> Result<PruningStep, StoreError> {
+        self.pruner.step(&self.reader, task, part, limit.into()).await
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
@@ -350,6 +370,14 @@ impl Store for SqlStore {
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 ORDER BY key";
         self.with_worker_values(account, WORKER_KEYS, self.read_values(sql, &[Value::Jid(account)])).await
+    }
+
+    async fn domains_with_value(&self, key: &str) -> Result<BTreeSet<String>, StoreError> {
+        values_by_key::domains(self, key).await
+    }
+
+    async fn first_markers(&self, prefix: &str) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::first_markers(self, prefix).await
     }
 
     async fn keys_between(&self, after: &str, before: &str, limit: u32) -> Result<Vec<String>, StoreError> {

@@ -9,11 +9,13 @@ mod archive_scans;
 mod citus_writes;
 mod collections;
 mod derived_tables;
+mod due_domains;
 mod groups;
 mod hosts;
 mod idempotency_keys;
 mod inbox_index;
 mod kill;
+mod logins;
 mod mentions;
 mod message_store;
 mod migrations;
@@ -26,6 +28,7 @@ mod pooler;
 mod replicas;
 mod round_trips;
 mod search;
+mod store_numbers;
 mod support;
 mod writes;
 
@@ -80,9 +83,16 @@ contract_tests! {
     collections::concurrent_reads_each_get_their_own_rows,
     collections::catalog_follows_its_values,
     collections::values_are_found_by_prefix_and_counted_by_host,
+    due_domains::domains_are_found_by_their_values,
+    due_domains::domains_are_found_by_their_catalogs,
+    due_domains::domains_are_found_by_their_accounts,
+    due_domains::each_domain_has_one_first_marker,
+    due_domains::one_roll_up_keeps_the_hosts_apart,
+    due_domains::fingerprint_follows_each_change_of_a_setting,
     groups::log_lists_only_changed_groups,
     groups::indexes_follow_members_and_sharing,
     groups::members_are_searched_and_sorted,
+    groups::accounts_are_searched_and_sorted_like_members,
     groups::values_of_several_groups_are_read_by_range,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,
     idempotency_keys::idempotency_keys_expire_and_are_bounded,
@@ -107,6 +117,8 @@ contract_tests! {
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
     message_store::pruning_notices_imports_and_changed_retentions,
     message_store::rooms_are_pruned_by_their_own_retention,
+    message_store::only_domains_with_due_stores_are_pruned,
+    message_store::each_router_prunes_its_own_part_first,
     message_store::backlog_of_one_room_does_not_delay_pruning_another,
     round_trips::accounts_of_one_batch_keep_their_own_order,
     round_trips::item_that_moves_into_a_removed_range_is_removed,
@@ -151,6 +163,7 @@ contract_tests! {
     mentions::audit_search_continues_after_its_window,
     search::newest_messages_are_read_once_across_batches,
     search::recent_archives_are_listed_newest_first,
+    store_numbers::accounts_are_created_after_the_last_store_number,
     writes::an_older_leader_is_fenced_off,
     writes::concurrent_writes_all_apply_in_order,
     writes::a_refused_row_is_isolated_from_the_other_writes_of_its_shard,

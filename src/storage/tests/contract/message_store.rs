@@ -3,7 +3,7 @@
 use vesta_engine::message_store::{
     DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View,
 };
-use vesta_engine::store::{Change, RETENTION_DAYS_KEY};
+use vesta_engine::store::{Change, DomainRetention, Expiry, PruningPart, PruningTask, RETENTION_DAYS_KEY};
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
@@ -390,6 +390,64 @@ pub async fn backlog_of_one_room_does_not_delay_pruning_another(store: &SqlStore
     assert_eq!([prune(2).await, prune(2).await], [Ok(2), Ok(2)]);
     assert!(query_entry_numbers(store, &jid("small@rooms.example"), &ARCHIVE_QUERY).await.is_empty());
     assert_eq!(prune(100).await, Ok(7));
+}
+
+pub async fn only_domains_with_due_stores_are_pruned(store: &SqlStore) {
+    let own_retention = Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: "1".into() };
+    for name in ["a@old.example", "a@forever.example", "a@rooms.example", "a@second.example", "a@unserved.example"] {
+        let owner = create_account(store, name).await;
+        assert_eq!(
+            store.write(LEADER_FENCE, &owner, vec![Change::Log(entry(1, JULIET)), own_retention.clone()]).await,
+            Ok(())
+        );
+    }
+    let host = |domain, cutoff| DomainRetention { domain, cutoff, is_service: false, is_led: true };
+    let service = |domain| DomainRetention { domain, cutoff: StoredId(0), is_service: true, is_led: false };
+    let domains = [
+        host("old.example", id(2)),
+        host("empty.example", id(2)),
+        host("forever.example", StoredId(0)),
+        service("rooms.example"),
+        service("second.example"),
+        service("idle.example"),
+    ];
+    let now = Timestamp(NOW.0 + 2 * 86_400_000);
+    let tasks = store.due_pruning(&domains, now).await.expect("the store works");
+    let expected = [
+        PruningTask::RemovedAccounts,
+        PruningTask::Expired("old.example".into(), Expiry::Before(id(2))),
+        PruningTask::Expired("rooms.example".into(), Expiry::PerEntity(now)),
+        PruningTask::Expired("second.example".into(), Expiry::PerEntity(now)),
+    ];
+    assert_eq!(tasks, expected);
+    for task in &tasks {
+        while store.prune_step(task, &PruningPart::whole(), 9).await.expect("the store works").has_more {}
+    }
+    assert_eq!(store.due_pruning(&domains, now).await, Ok(vec![PruningTask::RemovedAccounts]));
+}
+
+pub async fn each_router_prunes_its_own_part_first(store: &SqlStore) {
+    for number in 0..12 {
+        let owner = create_account(store, &format!("romeo{number}@montague.example")).await;
+        append(store, &owner, [entry(1, JULIET), entry(9, JULIET)]).await;
+    }
+    let task = PruningTask::Expired("montague.example".into(), Expiry::Before(id(2)));
+    let step = async |shards: &[u32]| {
+        let part = PruningPart { shards: shards.into(), shard_count: 4 };
+        store.prune_step(&task, &part, 100).await.expect("the store works")
+    };
+    let (first, second) = tokio::join!(step(&[0]), step(&[1, 2]));
+    assert_eq!([first.deleted, second.deleted], [3, 6]);
+    // Shard 3 has no leader, so the first router helps.
+    let mut helped = 0;
+    loop {
+        let outcome = step(&[0]).await;
+        helped += outcome.deleted;
+        if !outcome.has_more {
+            break;
+        }
+    }
+    assert_eq!(helped, 3);
 }
 
 /// Tests a migration of tables that already hold data.

@@ -3,34 +3,46 @@
 //! On PostgreSQL, expired messages are removed in two ways. *Pruning* deletes them row by row. *Maintenance*
 //! (`store/partitions`) drops whole partitions of the archive, which is far cheaper.
 //!
-//! The router that prunes a domain stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it
+//! The leader of a domain's shard stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it
 //! drops no message that this router would have kept, whatever the settings of the node on which it runs.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::RwLock;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::store::{DomainRetention, Expiry};
 
-use super::due::Expiry;
 use super::partition_plan;
+use crate::database::ColumnType::{Integer, Text};
 use crate::database::reads::Reader;
-use crate::database::{Database, Value};
+use crate::database::{BulkStatement, Database, Value};
 use crate::fault::DatabaseFault;
 
-const UPSERT_CUTOFF: &str = "INSERT INTO archive_cutoffs AS c (domain, before_id, retention_hours) VALUES ($1, $2, $3) \
-    ON CONFLICT (domain) DO UPDATE SET before_id = $2, retention_hours = $3, reported_at = now(), \
-    changed_at = CASE c.retention_hours WHEN $3 THEN c.changed_at ELSE now() END";
+static UPSERT_CUTOFFS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = "INSERT INTO archive_cutoffs AS c (domain, before_id, retention_hours) SELECT * FROM rows ORDER BY 1 \
+        ON CONFLICT (domain) DO UPDATE SET before_id = excluded.before_id, retention_hours = excluded.retention_hours, reported_at = now(), \
+        changed_at = CASE c.retention_hours WHEN excluded.retention_hours THEN c.changed_at ELSE now() END";
+    BulkStatement::new(&[("published", Text), ("cutoff", Integer), ("hours", Integer)], sql)
+});
 
-/// Returns a row if the partition at the cutoff of the domain `$1` will soon be dropped: it spans at most `$2` ids, and
-/// maintenance uses this domain's retention. After a change of the retention, maintenance gets three minutes to adopt
+static DELETE_CUTOFFS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::new(&[("kept", Text)], "DELETE FROM archive_cutoffs WHERE domain IN (SELECT kept FROM rows)")
+});
+
+/// Selects the domains whose partition at the cutoff will soon be dropped: it spans at most `grace` ids, and
+/// maintenance uses the domain's retention. After a change of the retention, maintenance gets three minutes to adopt
 /// it.
-const SELECT_IF_DROPPED_SOON: &str = "SELECT m.expired_until \
-    FROM archive_cutoffs c, archive_maintenance m, archive_partitions('log_entries') p \
-    WHERE c.domain = $1 AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - $2 <= p.lower_id \
-    AND (c.retention_hours = m.retention_hours OR c.changed_at > now() - interval '3 minutes')";
+static SELECT_DROPPED_SOON: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let sql = ", partitions AS MATERIALIZED (SELECT lower_id, upper_id FROM archive_partitions('log_entries')) \
+        SELECT c.domain, m.expired_until FROM rows, archive_cutoffs c, archive_maintenance m, partitions p \
+        WHERE c.domain = candidate AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - grace <= p.lower_id \
+        AND (c.retention_hours = m.retention_hours OR c.changed_at > now() - interval '3 minutes')";
+    BulkStatement::new(&[("candidate", Text), ("grace", Integer)], sql)
+});
 
 /// This node's copy of the domains' cutoffs. Empty on SQLite.
 #[derive(Default)]
@@ -46,32 +58,46 @@ impl Cutoffs {
         self.by_domain.read().get(domain).copied().unwrap_or(StoredId(0))
     }
 
-    /// Records that a domain's messages before `cutoff` have expired. Returns those that the caller must delete by row.
-    pub(crate) async fn publish(&self, reader: &Reader, domain: &str, cutoff: StoredId) -> Result<Expiry, StoreError> {
-        if !matches!(reader.ready_database()?, Database::Postgres(_)) {
-            return Ok(Expiry::Before(cutoff));
+    /// Records the cutoffs of the domains that this router leads. Returns each domain with a retention, and the
+    /// messages that must be deleted by row.
+    pub(crate) async fn publish<'a>(
+        &self,
+        reader: &Reader,
+        domains: &[DomainRetention<'a>],
+    ) -> Result<Vec<(&'a str, Expiry)>, StoreError> {
+        let (expiring, kept): (Vec<&DomainRetention<'a>>, Vec<_>) =
+            domains.iter().partition(|it| it.cutoff > StoredId(0));
+        let mut dropped_soon = HashMap::new();
+        if matches!(reader.ready_database()?, Database::Postgres(_)) {
+            self.withdraw(reader, &kept).await?;
+            store_cutoffs(reader, &expiring).await?;
+            if !self.is_exact.load(Ordering::Relaxed) {
+                dropped_soon = find_dropped_soon(reader, &expiring).await?;
+            }
         }
-        // The domain keeps all its messages, which is stored as the absence of a row.
-        if cutoff == StoredId(0) {
-            reader.fetch_rows("DELETE FROM archive_cutoffs WHERE domain = $1", &[Value::Text(domain)]).await?;
-            self.by_domain.write().remove(domain);
-            return Ok(Expiry::Before(cutoff));
+        let mut expiries = Vec::new();
+        for &DomainRetention { domain, cutoff, .. } in expiring {
+            let Some(dropped_until) = dropped_soon.get(domain) else {
+                expiries.push((domain, Expiry::Before(cutoff)));
+                continue;
+            };
+            self.by_domain.write().insert(domain.to_owned(), cutoff);
+            expiries.push((domain, expiry_by_row(cutoff, grace_of(cutoff), *dropped_until)));
         }
-        let hours = age_in_hours(cutoff);
-        reader
-            .fetch_rows(UPSERT_CUTOFF, &[Value::Text(domain), Value::from_u64(cutoff.0), Value::Integer(hours)])
-            .await?;
-        if self.is_exact.load(Ordering::Relaxed) {
-            return Ok(Expiry::Before(cutoff));
+        Ok(expiries)
+    }
+
+    /// Records that these domains keep all their messages, which is stored as the absence of a row.
+    async fn withdraw(&self, reader: &Reader, domains: &[&DomainRetention<'_>]) -> Result<(), StoreError> {
+        let values = Vec::from_iter(domains.iter().filter(|it| it.is_led).map(|it| Value::Text(it.domain)));
+        if !values.is_empty() {
+            reader.fetch_bulk_rows(&DELETE_CUTOFFS, &values).await?;
         }
-        let grace = partition_plan::grace(hours);
-        let values = [Value::Text(domain), Value::Integer(grace)];
-        let Some(row) = reader.fetch_optional_row(SELECT_IF_DROPPED_SOON, &values).await? else {
-            return Ok(Expiry::Before(cutoff));
-        };
-        self.by_domain.write().insert(domain.to_owned(), cutoff);
-        let dropped_until = StoredId(row.get_u64("expired_until")?);
-        Ok(expiry_by_row(cutoff, grace, dropped_until))
+        let mut by_domain = self.by_domain.write();
+        for retention in domains {
+            by_domain.remove(retention.domain);
+        }
+        Ok(())
     }
 
     /// Loads the cutoffs that all routers have published.
@@ -84,6 +110,41 @@ impl Cutoffs {
         *self.by_domain.write() = cutoffs;
         Ok(())
     }
+}
+
+async fn store_cutoffs(reader: &Reader, domains: &[&DomainRetention<'_>]) -> Result<(), StoreError> {
+    let mut values = Vec::new();
+    for retention in domains.iter().filter(|it| it.is_led) {
+        let hours = age_in_hours(retention.cutoff);
+        values.extend([Value::Text(retention.domain), Value::from_u64(retention.cutoff.0), Value::Integer(hours)]);
+    }
+    if !values.is_empty() {
+        reader.fetch_bulk_rows(&UPSERT_CUTOFFS, &values).await?;
+    }
+    Ok(())
+}
+
+/// The domains whose expired messages can wait for maintenance, each with the id below which it has dropped the
+/// partitions.
+async fn find_dropped_soon(
+    reader: &Reader,
+    domains: &[&DomainRetention<'_>],
+) -> Result<HashMap<String, StoredId>, StoreError> {
+    let mut found = HashMap::new();
+    if domains.is_empty() {
+        return Ok(found);
+    }
+    let values =
+        Vec::from_iter(domains.iter().flat_map(|it| [Value::Text(it.domain), Value::Integer(grace_of(it.cutoff))]));
+    for row in reader.fetch_bulk_rows(&SELECT_DROPPED_SOON, &values).await? {
+        found.insert(row.get("domain")?, StoredId(row.get_u64("expired_until")?));
+    }
+    Ok(found)
+}
+
+/// The span of ids by which maintenance may lag behind this cutoff.
+fn grace_of(cutoff: StoredId) -> i64 {
+    partition_plan::grace(age_in_hours(cutoff))
 }
 
 /// Most expired messages can wait for their partition to be dropped. Two kinds are deleted by row: those that have

@@ -19,12 +19,12 @@
 //! of all their stores, and examining those would find nothing. So while maintenance drops a domain's messages in time,
 //! only the stores without a positive bound are due, and `store/partitions/survivors` resets the bounds that matter.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
 use std::time::SystemTime;
 
 use vesta_engine::message_store::StoredId;
-use vesta_engine::store::retention_cutoff;
+use vesta_engine::store::{Expiry, retention_cutoff};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
@@ -59,15 +59,18 @@ static RESET_BOUNDS: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::new(&[("imported", Text)], sql)
 });
 
-/// Which entries of a domain have expired.
-#[derive(Clone, Copy)]
-pub(crate) enum Expiry {
-    Before(StoredId),
-    /// Those before this id, up to which the partitions have been dropped.
-    Survivors(StoredId),
-    /// Those that their owner's own retention no longer covers at this time.
-    PerEntity(Timestamp),
-}
+/// Selects the domains with a bound below `due_below`, or above `latest`.
+static SELECT_DUE_DOMAINS: LazyLock<BulkStatement> = LazyLock::new(|| {
+    BulkStatement::per_dialect(
+        &[("candidate", Text), ("due_below", Integer), ("latest", Integer)],
+        "SELECT candidate FROM rows \
+         WHERE (SELECT oldest_id FROM logs WHERE split_part(account, '@', -1) = candidate ORDER BY oldest_id LIMIT 1) < due_below \
+         OR (SELECT oldest_id FROM logs WHERE split_part(account, '@', -1) = candidate ORDER BY oldest_id DESC LIMIT 1) > latest",
+        "SELECT candidate FROM rows \
+         WHERE (SELECT oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = candidate ORDER BY oldest_id LIMIT 1) < due_below \
+         OR (SELECT oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = candidate ORDER BY oldest_id DESC LIMIT 1) > latest",
+    )
+});
 
 pub(super) struct DueStore {
     pub(super) number: u64,
@@ -77,36 +80,91 @@ pub(super) struct DueStore {
     bound: i64,
 }
 
-/// Some of a domain's due stores, beginning with the most overdue.
-pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> Result<Vec<DueStore>, StoreError> {
-    let sql = select_due_sql(reader.ready_database()?, expiry);
-    let end = match expiry {
+/// The id or time below which a store is due.
+fn due_below(expiry: Expiry) -> u64 {
+    match expiry {
         Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end)) => end,
         // Only the stores without a positive bound are due.
         Expiry::Survivors(_) => 1,
+    }
+}
+
+/// Those of the domains that have a due store, or a bound in the future.
+pub(crate) async fn due_domains<'a>(
+    reader: &Reader,
+    mut expiries: Vec<(&'a str, Expiry)>,
+) -> Result<Vec<(&'a str, Expiry)>, StoreError> {
+    if expiries.is_empty() {
+        return Ok(expiries);
+    }
+    let latest = Value::from_u64(id_from_now(CLOCK_TOLERANCE_MS).0);
+    let mut values = Vec::new();
+    for (domain, expiry) in &expiries {
+        values.extend([Value::Text(domain), Value::from_u64(due_below(*expiry)), latest]);
+    }
+    let rows = reader.fetch_bulk_rows(&SELECT_DUE_DOMAINS, &values).await?;
+    let due = rows.iter().map(|row| row.get("candidate")).collect::<Result<HashSet<String>, _>>()?;
+    expiries.retain(|(domain, _)| due.contains(*domain));
+    Ok(expiries)
+}
+
+/// The services with an entity that is due under its own retention, or with a bound in the future. The statement steps
+/// through the index of such entities from one service to the next, so services without any cost nothing.
+pub(crate) async fn due_services(reader: &Reader, now: Timestamp) -> Result<HashSet<String>, StoreError> {
+    let sql = match reader.ready_database()? {
+        Database::Postgres(_) => {
+            "WITH RECURSIVE services (service) AS (SELECT ''::text COLLATE \"C\" UNION ALL \
+             SELECT (SELECT split_part(account, '@', -1) FROM logs WHERE split_part(account, '@', -1) > service AND retention_days > 0 \
+             ORDER BY split_part(account, '@', -1), (oldest_id >> 20) + retention_days * 86400000 LIMIT 1) FROM services WHERE service IS NOT NULL) \
+             SELECT service FROM services WHERE (SELECT (oldest_id >> 20) + retention_days * 86400000 FROM logs \
+             WHERE split_part(account, '@', -1) = service AND retention_days > 0 ORDER BY 1 LIMIT 1) < $1 \
+             OR (SELECT oldest_id FROM logs WHERE split_part(account, '@', -1) = service ORDER BY oldest_id DESC LIMIT 1) > $2"
+        }
+        Database::Sqlite { .. } => {
+            "WITH RECURSIVE services (service) AS (SELECT '' UNION ALL \
+             SELECT (SELECT substr(account, instr(account, '@') + 1) FROM logs WHERE substr(account, instr(account, '@') + 1) > service AND retention_days > 0 \
+             ORDER BY substr(account, instr(account, '@') + 1), (oldest_id >> 20) + retention_days * 86400000 LIMIT 1) FROM services WHERE service IS NOT NULL) \
+             SELECT service FROM services WHERE (SELECT (oldest_id >> 20) + retention_days * 86400000 FROM logs \
+             WHERE substr(account, instr(account, '@') + 1) = service AND retention_days > 0 ORDER BY 1 LIMIT 1) < $1 \
+             OR (SELECT oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = service ORDER BY oldest_id DESC LIMIT 1) > $2"
+        }
     };
-    let rows = reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?;
+    let values = [now.0, id_from_now(CLOCK_TOLERANCE_MS).0].map(Value::from_u64);
+    let rows = reader.fetch_rows(sql, &values).await?;
+    Ok(rows.iter().map(|row| row.get("service")).collect::<Result<_, _>>()?)
+}
+
+/// Up to `limit` of a domain's due stores, beginning with the most overdue.
+pub(super) async fn most_overdue(
+    reader: &Reader,
+    domain: &str,
+    expiry: Expiry,
+    limit: u64,
+) -> Result<Vec<DueStore>, StoreError> {
+    let sql = select_due_sql(reader.ready_database()?, expiry);
+    let values = [Value::Text(domain), Value::from_u64(due_below(expiry)), Value::from_u64(limit)];
+    let rows = reader.fetch_rows(sql, &values).await?;
     rows.iter().map(|row| read_due_store(row, expiry)).collect()
 }
 
-/// The statement that selects the stores of the domain `$1` that are due at the id or time `$2`.
+/// The statement that selects `$3` stores of the domain `$1` that are due at the id or time `$2`.
 fn select_due_sql(database: &Database, expiry: Expiry) -> &'static str {
     // In these statements, `oldest_id >> 20` is the time of an id in milliseconds, and 86400000 is a day.
     match (database, expiry) {
         (Database::Postgres(_), Expiry::Before(_) | Expiry::Survivors(_)) => {
-            "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT 256"
+            "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT $3 + 0"
         }
         (Database::Sqlite { .. }, Expiry::Before(_) | Expiry::Survivors(_)) => {
             "SELECT number, oldest_id FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND oldest_id < $2 \
-             ORDER BY oldest_id LIMIT 256"
+             ORDER BY oldest_id LIMIT $3 + 0"
         }
         (Database::Postgres(_), Expiry::PerEntity(_)) => {
             "SELECT number::bigint, oldest_id, retention_days FROM logs WHERE split_part(account, '@', -1) = $1 AND retention_days > 0 \
-             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT 256"
+             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT $3 + 0"
         }
         (Database::Sqlite { .. }, Expiry::PerEntity(_)) => {
             "SELECT number, oldest_id, retention_days FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND retention_days > 0 \
-             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT 256"
+             AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT $3 + 0"
         }
     }
 }
