@@ -31,6 +31,7 @@ mod core_specs;
 #[cfg(test)]
 mod cost;
 pub mod destruction;
+mod due_work;
 mod entity;
 mod erasure;
 mod forms;

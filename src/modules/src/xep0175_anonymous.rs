@@ -4,6 +4,7 @@
 //! exchange stanzas with other servers. A module must call `check_guest_may_send_to` before it sends to an address that
 //! a user has supplied.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,11 +17,13 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::AccountRecord;
 use vesta_engine::{DomainKind, RouteTable, Store, StoreError, admin_requests};
 use vesta_management::coded::{self, ErrorKind, none_if_not_found};
+use vesta_management::job::hosts_with_module;
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
 use crate::destruction::{Act, Guard, has_archived_messages};
+use crate::due_work;
 use crate::manifest::Manifest;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[]).with_declarations(declare);
@@ -58,7 +61,12 @@ impl Module for Guests {
 }
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.define_job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
+    declarations.define_due_job("anonymous", SWEEP_INTERVAL, hosts_with_accounts, remove_abandoned_guests);
+}
+
+async fn hosts_with_accounts(call: CommandContext) -> coded::Result<BTreeSet<String>> {
+    let hosts = hosts_with_module(&call.engine(), "anonymous");
+    Ok(call.database().domains_with_accounts(&hosts).await?)
 }
 
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was
@@ -76,15 +84,12 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::
         let old =
             Vec::from_iter(page.iter().filter(|it| it.created_at.0 < created_before).map(|it| it.account.clone()));
         let online = call.online_among(&old).await?;
-        for account in old {
-            if online.contains(account.as_str()) {
-                continue;
-            }
-            let is_removed = remove_if_abandoned(&call, &account).await?;
-            if is_removed {
-                // This page had an abandoned guest, so the run continues with the next page.
-                cursor = page.last().map(|it| it.account.clone());
-            }
+        let offline = old.iter().filter(|account| !online.contains(account.as_str()));
+        let removals = Vec::from_iter(offline.map(|account| remove_if_abandoned(&call, account)));
+        let has_removed_any = due_work::run_all(removals).await?.contains(&true);
+        if has_removed_any {
+            // This page had an abandoned guest, so the run continues with the next page.
+            cursor = page.last().map(|it| it.account.clone());
         }
     }
     Ok(())

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::sync::oneshot;
 use vesta_common::jobs::Schedule;
 use vesta_engine::StoreError;
@@ -20,6 +21,8 @@ use crate::shard::leader::AccountEvent;
 const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Accounts per query.
 const PAGE_SIZE: u32 = 100;
+/// A removal uses one database connection at a time, and logins need the others.
+const CONCURRENT_REMOVALS_MAX: usize = 8;
 
 /// Runs until the router stops.
 pub async fn run(router: Arc<Router>) {
@@ -41,8 +44,10 @@ async fn finish_pending_removals(router: &Arc<Router>) -> Result<(), StoreError>
     let mut after = None;
     loop {
         let mut accounts = router.store.pending_removals(after.as_ref(), PAGE_SIZE).await?;
-        for account in accounts.iter().filter(|account| router.engine().routes().is_host(account.domain())) {
-            finish_removal(router, account).await;
+        let served =
+            Vec::from_iter(accounts.iter().filter(|account| router.engine().routes().is_host(account.domain())));
+        for batch in served.chunks(CONCURRENT_REMOVALS_MAX) {
+            join_all(Vec::from_iter(batch.iter().map(|account| finish_removal(router, account)))).await;
         }
         if accounts.len() < PAGE_SIZE as usize {
             return Ok(());

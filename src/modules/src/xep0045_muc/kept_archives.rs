@@ -4,6 +4,8 @@
 //! The messages move to an entity of the same service, `NAME~TIME~RANDOM`, which is no room. So searches, retention and
 //! erasure cover them like any other archive, and a later room of that name inherits nothing.
 
+use std::collections::BTreeSet;
+
 use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY};
@@ -18,6 +20,7 @@ use super::room::authors::Mark;
 use super::room::stored::{is_persistent, secret_of};
 use crate::catalog::UPDATE_INTERVAL;
 use crate::destruction::{Act, Guard, has_archived_messages};
+use crate::due_work;
 use crate::entity::{hash_name, stored_values};
 use crate::xep0313_archive::TemporaryRooms;
 
@@ -113,12 +116,22 @@ pub(super) async fn remove(context: &mut Context<'_>) -> Result<(), StoreError> 
     }
 }
 
+/// The services in which [`remove_empty`] has archives to check.
+pub(super) async fn due_services(call: &CommandContext) -> Result<BTreeSet<String>, StoreError> {
+    call.database().domains_with_value(&check_key(call.now())).await
+}
+
 /// Deletes the archives that are due for a check and have no message left.
 pub(super) async fn remove_empty(call: &CommandContext, service: &BareJid) -> coded::Result<()> {
-    for (archive, _) in stored_values(call.database(), service.as_str(), &check_key(call.now())).await? {
-        if !has_archived_messages(call.database(), &archive).await? {
-            call.request(&archive, RemoveArchive {}).await?;
-        }
+    let due = stored_values(call.database(), service.as_str(), &check_key(call.now())).await?;
+    let removals = Vec::from_iter(due.iter().map(|(archive, _)| remove_if_empty(call, archive)));
+    due_work::run_all(removals).await?;
+    Ok(())
+}
+
+async fn remove_if_empty(call: &CommandContext, archive: &BareJid) -> coded::Result<()> {
+    if !has_archived_messages(call.database(), archive).await? {
+        call.request(archive, RemoveArchive {}).await?;
     }
     Ok(())
 }

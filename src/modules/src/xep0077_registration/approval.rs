@@ -4,6 +4,7 @@
 //! is never served. So it cannot log in, receive messages or appear in a group. Only the shard of the future account
 //! writes it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use vesta_engine::store::Credentials;
 use vesta_engine::{Store, StoreError};
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::coded::{self, Error, ErrorKind};
+use vesta_management::job::hosts_with_module;
 use vesta_management::list::{Listing, Page};
 use vesta_management::permit::NamePermit;
 use vesta_management::personal_data::{AccountData, Erasure};
@@ -25,6 +27,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, Secret, StanzaError};
 
+use crate::due_work;
 use crate::entity::hash_name;
 
 /// The most pending registrations of a host.
@@ -51,14 +54,15 @@ pub(super) fn declare(it: &mut Declarations) {
         reject,
     );
     it.define_account_data(Approvals);
-    it.define_job("registration", Duration::from_secs(3_600), reject_expired);
+    it.define_due_job("registration", Duration::from_secs(3_600), hosts_with_expired, reject_expired);
 }
 
 pub(super) fn register(hooks: &mut Hooks) {
     register_json::<Decide, _>(hooks, Arc::new(Approvals));
 }
 
-/// The domain under which a host's pending registrations are stored.
+/// The domain under which a host's pending registrations are stored. The index `accounts_awaiting_approval` also names
+/// its ending.
 fn pending_domain(host: &str) -> String {
     format!("{}.registrations.invalid", hash_name(host))
 }
@@ -208,13 +212,26 @@ async fn reject(call: CommandContext, OneAccount { account }: OneAccount) -> cod
     done!("registration-rejected", "Rejected the registration of {account}.", account)
 }
 
-async fn reject_expired(call: CommandContext, host: BareJid) -> coded::Result<()> {
-    for Row { account, requested } in pending(&call, host.as_str()).await? {
-        let expires_at_ms = requested.0 + LIFETIME_MS;
-        if expires_at_ms < call.now().0 {
-            call.send_json(&account, Decide { is_approved: false }).await?;
-            tracing::info!(%account, "a registration has expired without approval");
-        }
+async fn hosts_with_expired(call: CommandContext) -> coded::Result<BTreeSet<String>> {
+    let expired_before = call.now().0.saturating_sub(LIFETIME_MS);
+    let domains = call.database().domains_with_registrations_before(expired_before).await?;
+    if domains.is_empty() {
+        return Ok(BTreeSet::new());
     }
+    let hosts = hosts_with_module(&call.engine(), "registration").into_iter();
+    Ok(hosts.filter(|host| domains.contains(&pending_domain(host))).collect())
+}
+
+async fn reject_expired(call: CommandContext, host: BareJid) -> coded::Result<()> {
+    let mut expired = pending(&call, host.as_str()).await?;
+    expired.retain(|row| row.requested.0 + LIFETIME_MS < call.now().0);
+    let rejections = Vec::from_iter(expired.iter().map(|row| reject_unanswered(&call, &row.account)));
+    due_work::run_all(rejections).await?;
+    Ok(())
+}
+
+async fn reject_unanswered(call: &CommandContext, account: &BareJid) -> coded::Result<()> {
+    call.send_json(account, Decide { is_approved: false }).await?;
+    tracing::info!(%account, "a registration has expired without approval");
     Ok(())
 }

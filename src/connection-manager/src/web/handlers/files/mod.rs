@@ -5,6 +5,8 @@
 //! becomes a path.
 
 mod download;
+mod due_hosts;
+mod folder;
 mod sweep;
 mod upload;
 

@@ -5,21 +5,21 @@
 //! in them may have to be deleted. The rare job `file-scan` visits all folders. It finds the objects that the database
 //! does not know, as after a restore, and makes the routers schedule the files of earlier releases and of imports.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use futures_util::future::join_all;
 use object_store::path::Path;
-use object_store::{ListResult, ObjectStoreExt};
 use vesta_common::jobs::{Schedule, Trigger};
-use vesta_requests::upload::{Due, List, Swept};
+use vesta_common::pacing::{Concurrency, rest_after};
+use vesta_requests::upload::Due;
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::SUBDOMAIN;
+use super::folder::{list_folder, sweep_folder};
+use super::{SUBDOMAIN, due_hosts};
 use crate::state::shared_state::SharedState;
 use crate::web::file_store::Files;
-use crate::web::file_store::diagnosis::{Operation, is_missing_object};
 use crate::web::state::WebServer;
 
 /// How often each manager tries to acquire the lease that lets one manager run the sweep.
@@ -28,8 +28,6 @@ const LEASE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(60);
 const SWEEPS_PER_SCAN: u64 = 168;
 /// The shared value with the Unix time of the last scan that had no failure.
 const LAST_SCAN_KEY: &str = "last file scan";
-
-type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The folders that a job visits. Each account that has uploaded files has one folder.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -98,9 +96,22 @@ struct SweepOutcome {
 async fn sweep_hosts(web: &WebServer, files: &Files, folders: Folders) -> SweepOutcome {
     let mut has_failed = false;
     let mut has_older_router = false;
-    for host in &web.shared.feature_offer().hosts {
-        let mut sweep =
-            HostSweep { web, files, host, deleted: 0, failures: 0, first_error: None, has_older_router: false };
+    let offer = web.shared.feature_offer();
+    let hosts = match folders {
+        Folders::Due => due_hosts::select(&web.shared, &offer.hosts).await,
+        Folders::All => Vec::from_iter(&offer.hosts),
+    };
+    for host in hosts {
+        let mut sweep = HostSweep {
+            web,
+            files,
+            host,
+            deleted: 0,
+            failures: 0,
+            first_error: None,
+            concurrency: Concurrency::default(),
+            has_older_router: false,
+        };
         sweep.run(folders).await;
         has_failed |= sweep.failures > 0;
         has_older_router |= sweep.has_older_router;
@@ -117,6 +128,7 @@ struct HostSweep<'a> {
     deleted: u64,
     failures: u64,
     first_error: Option<String>,
+    concurrency: Concurrency,
     /// Whether a router schedules no sweeps, so that a scan must follow.
     has_older_router: bool,
 }
@@ -125,7 +137,7 @@ impl HostSweep<'_> {
     async fn run(&mut self, folders: Folders) {
         let root = Path::from_iter([self.host]);
         match folders {
-            Folders::All => match self.list(&root).await {
+            Folders::All => match list_folder(self.files, &root).await {
                 Ok(listed) => self.sweep_folders(listed.common_prefixes).await,
                 Err(error) => self.record_failure(&root, error),
             },
@@ -154,47 +166,27 @@ impl HostSweep<'_> {
         }
     }
 
+    /// Sweeps the folders in rounds, which grow for as long as the routers answer promptly.
     async fn sweep_folders(&mut self, folders: Vec<Path>) {
-        for folder in folders {
-            if let Err(error) = self.sweep_folder(&folder).await {
-                self.record_failure(&folder, error);
+        let Self { web, files, host, .. } = *self;
+        let mut remaining = folders.as_slice();
+        while !remaining.is_empty() {
+            let (round, rest) = remaining.split_at(self.concurrency.get().min(remaining.len()));
+            remaining = rest;
+            let sweeps = Vec::from_iter(round.iter().map(|folder| sweep_folder(web, files, host, folder)));
+            let earlier_failures = self.failures;
+            let mut latency = Duration::ZERO;
+            for outcome in join_all(sweeps).await {
+                self.deleted += outcome.deleted;
+                self.has_older_router |= outcome.has_older_router;
+                latency = latency.max(outcome.router_latency);
+                for (path, error) in outcome.failures {
+                    self.record_failure(&path, error);
+                }
             }
+            self.concurrency.adapt(latency, self.failures > earlier_failures);
+            rest_after(latency).await;
         }
-    }
-
-    /// Deletes the objects in one folder that have no metadata record. If none fails, reports the folder as swept.
-    async fn sweep_folder(&mut self, folder: &Path) -> Result<(), Error> {
-        // List the stored objects before the router's file metadata. Metadata is created before its object, so the
-        // second list covers every object that must stay.
-        let objects = self.list(folder).await?.objects;
-        let owner = (folder.filename(), SUBDOMAIN, self.host);
-        let earlier_failures = self.failures;
-        let list = self.web.shared.uplink.call_service(owner, List {}).await?;
-        let live: HashSet<_> = list.ids.into_iter().collect();
-        for object in &objects {
-            let is_orphan = object.location.filename().is_some_and(|id| !live.contains(id));
-            if !is_orphan {
-                continue;
-            }
-            match self.files.store.delete(&object.location).await {
-                Ok(()) => self.deleted += 1,
-                Err(error) if is_missing_object(&error) => {}
-                Err(error) => self.record_failure(&object.location, Operation::Delete.explain(&error)),
-            }
-        }
-        let is_fully_swept = self.failures == earlier_failures;
-        if is_fully_swept {
-            match self.web.shared.uplink.call_service(owner, Swept { kept: live.len() as u64 }).await {
-                // A router of an earlier release does not know the request.
-                Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
-                outcome => outcome?,
-            }
-        }
-        Ok(())
-    }
-
-    async fn list(&self, folder: &Path) -> Result<ListResult, String> {
-        self.files.store.list_with_delimiter(Some(folder)).await.map_err(|error| Operation::List.explain(&error))
     }
 
     fn record_failure(&mut self, path: &Path, error: impl std::fmt::Display) {

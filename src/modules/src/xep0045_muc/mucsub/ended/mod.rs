@@ -15,7 +15,7 @@
 
 pub(crate) mod retained;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -29,6 +29,7 @@ use vesta_xmpp::BareJid;
 
 use super::super::room::{Effects, ROOM_KEY};
 use crate::catalog::{Catalog, number_key};
+use crate::due_work;
 use crate::xep0045_muc::kept_archives;
 use crate::xep0045_muc::requests::{EndedRequest, Prune};
 use crate::xep0045_muc::subscription::period::{self, Period};
@@ -209,20 +210,30 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     CatalogEntry { name: stored.owner.to_string(), sort_keys: vec![Some(number_key(expiry))], ..Default::default() }
 }
 
+fn start_of_hour_key(now: Timestamp) -> String {
+    const HOUR_MS: u64 = 3_600_000;
+    number_key(now.0 / HOUR_MS * HOUR_MS)
+}
+
+/// The services in which [`prune_expired`] may have work.
+pub(crate) async fn due_services(call: &CommandContext) -> Result<BTreeSet<String>, StoreError> {
+    let mut services = call.database().domains_with_stale_entries(SUMMARY_KEY).await?;
+    let bound = start_of_hour_key(call.now());
+    services.extend(call.database().domains_with_expired_entries(SUMMARY_KEY, &bound).await?);
+    Ok(services)
+}
+
 /// Prunes the rooms with a period that has expired before the current hour, so that each room reads its data at most
 /// once an hour.
 pub(crate) async fn prune_expired(call: &CommandContext, services: &[BareJid]) -> vesta_management::coded::Result<()> {
-    const HOUR_MS: u64 = 3_600_000;
-    let start_of_hour_ms = call.now().0 / HOUR_MS * HOUR_MS;
-    let bound = Some(number_key(start_of_hour_ms));
+    let bound = Some(start_of_hour_key(call.now()));
     let due = CatalogQuery { descending: true, bound, limit: usize::MAX, ..Default::default() };
     for service in services {
         EXPIRIES.update(call.database(), service).await?;
-        for row in EXPIRIES.read(call.database(), service, &due, &|_| true).await? {
-            if let Ok(room) = BareJid::from_prepared(&row.name) {
-                call.request(&room, Prune {}).await?;
-            }
-        }
+        let rows = EXPIRIES.read(call.database(), service, &due, &|_| true).await?;
+        let rooms = Vec::from_iter(rows.iter().filter_map(|row| BareJid::from_prepared(&row.name).ok()));
+        let requests = Vec::from_iter(rooms.iter().map(|room| call.request(room, Prune {})));
+        due_work::run_all(requests).await?;
     }
     Ok(())
 }
