@@ -1,7 +1,7 @@
 //! The database interface for a module's commands: the [`Store`], plus queries that span accounts and service entities
 //! (such as rooms).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
@@ -233,6 +233,11 @@ pub trait Database: Store {
         Err(StoreError::Broken("this store has no index of users".into()))
     }
 
+    /// Like [`Database::find_members`] for a group of all the host's accounts. Leaves the names empty.
+    async fn find_accounts(&self, _query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
+        Err(StoreError::Broken("this store has no index of users".into()))
+    }
+
     /// Sets the address for the account's password reset links, unless one was chosen explicitly. A text that is no
     /// address removes it.
     async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError>;
@@ -254,6 +259,36 @@ pub trait Database: Store {
     /// `keys_max`.
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError>;
 
+    /// The domains whose catalog of `key` has stale entries.
+    async fn domains_with_stale_entries(&self, _key: &str) -> Result<BTreeSet<String>, StoreError> {
+        Err(cannot_list_domains())
+    }
+
+    /// The domains whose catalog of `key` has an entry with a first sort key up to `bound`. Only the catalogs of
+    /// built-in modules that are ordered by expiry have the index for this.
+    async fn domains_with_expired_entries(&self, _key: &str, _bound: &str) -> Result<BTreeSet<String>, StoreError> {
+        Err(cannot_list_domains())
+    }
+
+    /// The domains that have idempotency keys.
+    async fn domains_with_idempotency_keys(&self) -> Result<BTreeSet<String>, StoreError> {
+        Err(cannot_list_domains())
+    }
+
+    /// The placeholder domains with a registration that has waited for approval since before this time.
+    async fn domains_with_registrations_before(&self, _time: u64) -> Result<BTreeSet<String>, StoreError> {
+        Err(cannot_list_domains())
+    }
+
+    /// Those of `domains` that have an account.
+    async fn domains_with_accounts(&self, _domains: &[String]) -> Result<BTreeSet<String>, StoreError> {
+        Err(cannot_list_domains())
+    }
+
     /// Replaces the administrators' notes on an account or service entity (such as a room).
     async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError>;
+}
+
+fn cannot_list_domains() -> StoreError {
+    StoreError::Broken("this store cannot list the domains that have work".into())
 }

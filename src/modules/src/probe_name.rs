@@ -9,6 +9,11 @@ pub const SUFFIX_BYTES: usize = 5;
 
 /// Whether the account has such a name.
 pub fn matches(account: &BareJid) -> bool {
-    let Some(suffix) = account.local().and_then(|name| name.strip_prefix(PREFIX)) else { return false };
+    account.local().is_some_and(matches_localpart)
+}
+
+/// Like [`matches()`], for the localpart alone.
+pub(crate) fn matches_localpart(name: &str) -> bool {
+    let Some(suffix) = name.strip_prefix(PREFIX) else { return false };
     suffix.len() == 2 * SUFFIX_BYTES && suffix.bytes().all(|digit| digit.is_ascii_hexdigit())
 }

@@ -9,10 +9,19 @@ use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, broadcast, mpsc};
 use vesta_engine::extension::{EventData, EventKind, MessageEvent};
-use vesta_engine::roster::Group;
+
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use crate::metrics;
+
+/// Tells whether a user is in a group.
+pub struct MemberTest(pub Box<dyn Fn(&Jid) -> bool + Send + Sync>);
+
+impl std::fmt::Debug for MemberTest {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("MemberTest")
+    }
+}
 
 /// The capacity of each receiver's event queue, and of the queue of stanzas to be routed.
 const QUEUE_CAPACITY: usize = 8_192;
@@ -99,7 +108,7 @@ pub struct PluginHub {
     has_messages: Notify,
     outbox_sender: mpsc::Sender<Envelope>,
     outbox_receiver: Mutex<Option<mpsc::Receiver<Envelope>>>,
-    group_members: RwLock<HashMap<String, Arc<Group>>>,
+    group_members: RwLock<HashMap<String, MemberTest>>,
     statuses: Mutex<BTreeMap<String, PluginStatus>>,
     occupant_resolver: OnceLock<Box<dyn OccupantResolver>>,
 }
@@ -261,12 +270,12 @@ impl PluginHub {
     }
 
     /// Replaces the members of the groups that rules name.
-    pub fn set_groups(&self, groups: HashMap<String, Arc<Group>>) {
+    pub fn set_groups(&self, groups: HashMap<String, MemberTest>) {
         *self.group_members.write() = groups;
     }
 
-    pub(crate) fn is_member(&self, group: &str, account: &str) -> bool {
-        self.group_members.read().get(group).is_some_and(|group| group.members.contains(account))
+    pub(crate) fn is_member(&self, group: &str, user: &Jid) -> bool {
+        self.group_members.read().get(group).is_some_and(|MemberTest(contains)| contains(user))
     }
 
     /// Each plug-in's call statistics on this router.

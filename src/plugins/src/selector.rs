@@ -46,7 +46,7 @@ impl AddressPattern {
             Self::Account(account) => jid.bare_str() == account.as_str(),
             Self::Domain(domain) => jid.domain() == domain.as_str(),
             Self::Subdomains(domain) => is_within(jid.domain(), domain.as_str()),
-            Self::Group(group) => hub.is_member(group, jid.bare_str()),
+            Self::Group(group) => hub.is_member(group, jid),
         }
     }
 }

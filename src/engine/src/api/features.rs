@@ -32,6 +32,8 @@ pub enum ClusterFeature {
     ConsentReviews,
     /// A service names the [user behind a stanza](crate::relayed) to the recipient's shard.
     RelayedSenders,
+    /// A group of all accounts has no stored members.
+    GroupsByRule,
 }
 
 impl Context<'_> {
@@ -43,7 +45,7 @@ impl Context<'_> {
                 !self.ports.has_routers_before_version_7()
             }
             Feeds => self.ports.supports_feeds(),
-            RelayedSenders => self.ports.supports_relayed_senders(),
+            GroupsByRule | RelayedSenders => self.ports.supports_relayed_senders(),
             AccountIds | GroupRenamesAndRules | PrivacyLists | KeptArchives | ConsentReviews => {
                 self.ports.supports_account_ids()
             }

@@ -20,6 +20,7 @@ use vesta_xmpp::BareJid;
 use super::bookmarks::{Bookmark, BookmarkList, bookmarks_address};
 use super::index::{ADDITIONS_PER_EVICTION, GroupIndex, View};
 use super::loading::{Cause, GroupLoader, lock, read_bookmarks};
+use super::membership::Members;
 use super::stored::{GroupId, Header, Sharing, service_domain};
 
 /// The groups of each virtual host, each of which is read on first use.
@@ -125,9 +126,9 @@ impl GroupCache {
         host
     }
 
-    /// The current version of a group of the context's host.
-    pub(crate) async fn group(&self, context: &Context<'_>, name: &str) -> Result<Option<Arc<Group>>, StoreError> {
-        Ok(self.current(context).await?.query(context, |it| it.group(name)).await?.map(|group| group.roster))
+    /// The current members of a group of the context's host.
+    pub(crate) async fn members(&self, context: &Context<'_>, name: &str) -> Result<Option<Members>, StoreError> {
+        self.current(context).await?.query(context, |it| it.members(name)).await
     }
 
     /// Whether a user is in one of these groups of the context's host. Reads no other member.
@@ -286,14 +287,14 @@ impl HostGroups {
         Ok(lock(&self.index).known(id).and_then(|it| it.header))
     }
 
-    /// A group's stored version with all members, outside an event.
-    pub(super) async fn read_group(&self, store: &dyn Store, name: &str) -> Result<Option<Arc<Group>>, StoreError> {
+    /// The members of a group's stored version, outside an event.
+    pub(super) async fn read_members(&self, store: &dyn Store, name: &str) -> Result<Option<Members>, StoreError> {
         let required = lock(&self.validity).required;
         Box::pin(self.catch_up(store, required)).await?;
         self.reload(store, name, Cause::Command).await?;
         loop {
-            if let Some(group) = lock(&self.index).group(name) {
-                return Ok(group.map(|it| it.roster));
+            if let Some(members) = lock(&self.index).members(name) {
+                return Ok(members);
             }
             Box::pin(self.read_missing(store)).await?;
         }

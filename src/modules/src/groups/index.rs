@@ -10,6 +10,7 @@ use std::sync::Arc;
 use vesta_engine::roster::GroupView;
 use vesta_xmpp::Jid;
 
+use super::membership::{Members, is_user_of};
 use super::stored::{EVERYBODY, GroupId, Header, LoadedGroup, MemberChanges, Sharing};
 
 /// After this many new accounts, groups and members, the entries that were not used meanwhile are evicted.
@@ -30,6 +31,8 @@ pub(super) struct GroupIndex {
     /// By the name of a viewer group, or by [`EVERYBODY`]: the groups that may be shared with it. The store can list
     /// too many, so a query checks each group's header.
     shown_to: HashMap<String, Entry<BTreeSet<GroupId>>>,
+    /// The groups that are rules. `None` until the first account is read. Each entry in `accounts` includes them.
+    pub(super) rules: Option<BTreeSet<GroupId>>,
     views: HashMap<Memberships, Arc<View>>,
     missing: Missing,
     last_generation: u64,
@@ -118,14 +121,23 @@ impl GroupIndex {
     /// Like [`GroupIndex::header`], with the members.
     pub(super) fn group(&mut self, name: &str) -> Option<Option<LoadedGroup>> {
         let id = GroupId::of_name(name);
-        if self.header(id)?.is_none() {
-            return Some(None);
+        let Some(header) = self.header(id)? else { return Some(None) };
+        if header.is_rule {
+            return Some(Some(LoadedGroup::new(&self.host, header, BTreeSet::new())));
         }
         let found = self.groups.get_mut(&id).map(|it| it.touch().clone());
         if found.is_none() {
             self.missing.groups.insert(id);
         }
         found.map(Some)
+    }
+
+    /// Like [`GroupIndex::group`], with only the members.
+    pub(super) fn members(&mut self, name: &str) -> Option<Option<Members>> {
+        let group = self.group(name)?;
+        Some(group.map(|group| {
+            if group.header.is_rule { Members::AllAccounts(self.host.clone()) } else { Members::Listed(group.roster) }
+        }))
     }
 
     /// Those of the named groups that exist.
@@ -199,7 +211,8 @@ impl GroupIndex {
         let viewers = viewers?;
         self.additions += shown.len() + viewers.len();
         let rosters = |groups: &[LoadedGroup]| groups.iter().map(|it| it.roster.clone()).collect();
-        let is_seen_by_everybody = own.iter().any(|it| it.sharing == Sharing::Everybody);
+        let is_seen_by_everybody =
+            own.iter().any(|it| it.sharing == Sharing::Everybody) || viewers.iter().any(|it| it.header.is_rule);
         let domain = is_seen_by_everybody.then(|| self.host.clone());
         let view = Arc::new(View {
             roster: Arc::new(GroupView::new(rosters(&shown), rosters(&viewers), domain)),
@@ -224,6 +237,10 @@ impl GroupIndex {
         self.groups.contains_key(&id)
     }
 
+    pub(super) fn is_rule(&self, id: GroupId) -> bool {
+        self.known(id).and_then(|it| it.header).is_some_and(|header| header.is_rule)
+    }
+
     pub(super) fn account_count(&self) -> usize {
         self.accounts.len()
     }
@@ -232,13 +249,16 @@ impl GroupIndex {
     pub(super) fn take_missing(&mut self) -> Missing {
         let mut missing = std::mem::take(&mut self.missing);
         missing.accounts.retain(|it| !self.accounts.contains_key(it));
-        missing.groups.retain(|it| !self.groups.contains_key(it));
+        missing.groups.retain(|it| !self.groups.contains_key(it) && !self.is_rule(*it));
         missing.shown_to.retain(|it| !self.shown_to.contains_key(it));
         missing
     }
 
-    /// Caches an account's memberships. The groups' headers must be known.
-    pub(super) fn put_account(&mut self, account: Jid, groups: BTreeSet<GroupId>) {
+    /// Caches the memberships of an account that `groups` list. The headers of those and of the rules must be known.
+    pub(super) fn put_account(&mut self, account: Jid, mut groups: BTreeSet<GroupId>) {
+        if is_user_of(&self.host, &account) {
+            groups.extend(self.rules.iter().flatten());
+        }
         self.additions += 1 + groups.len();
         let memberships = groups.into_iter().map(|id| (id, self.known(id).map_or(0, |it| it.generation))).collect();
         self.accounts.insert(account, Entry::new(memberships));
@@ -279,6 +299,7 @@ impl GroupIndex {
         if known.header.is_some() {
             self.has_no_groups = false;
         }
+        self.update_rules(id, known.header.as_ref().is_some_and(|header| header.is_rule));
         let new = known.header.clone();
         let old = self.headers.insert(id, Entry::new(known)).and_then(|it| it.value.header);
         if let Some(old) = old {
@@ -294,6 +315,15 @@ impl GroupIndex {
                     shown.value.insert(id);
                 }
             }
+        }
+    }
+
+    /// Records whether a group is a rule. A change concerns all cached accounts.
+    fn update_rules(&mut self, id: GroupId, is_rule: bool) {
+        let Some(rules) = &mut self.rules else { return };
+        let has_changed = if is_rule { rules.insert(id) } else { rules.remove(&id) };
+        if has_changed {
+            self.forget_all_accounts();
         }
     }
 

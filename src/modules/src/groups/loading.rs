@@ -20,10 +20,10 @@ use super::bookmarks::list::VERSION_KEY;
 use super::change::{PENDING_CHANGE_KEY, PendingBookmarks, PendingChange, read_pending};
 use super::index::{ADDITIONS_PER_EVICTION, GroupIndex};
 use super::stored::{
-    GROUP_KEY, GroupId, Header, LoadedGroup, MEMBER_KEY_PREFIX, MEMBER_KEYS, MemberChanges, member_key, parse_members,
-    read_member_page, read_members, service_domain,
+    ALL_ACCOUNTS_KEY, GROUP_KEY, GroupId, Header, LoadedGroup, MEMBER_KEY_PREFIX, MEMBER_KEYS, MemberChanges,
+    member_key, parse_members, read_member_page, read_members, service_domain,
 };
-use crate::entity::decode_stored;
+use crate::entity::{decode_stored, stored_values};
 
 /// The keys of the header and of the pending change.
 const HEADER_KEYS: Range<&str> = GROUP_KEY..MEMBER_KEY_PREFIX;
@@ -79,6 +79,9 @@ impl GroupLoader<'_> {
         lock(self.index).evict_after(ADDITIONS_PER_EVICTION);
         let mut missing = lock(self.index).take_missing();
         let service = service_domain(self.host);
+        if !missing.accounts.is_empty() {
+            missing.headers.extend(self.find_rules().await?);
+        }
         let keys = Vec::from_iter(missing.accounts.iter().map(member_key));
         let viewers = Vec::from_iter(missing.shown_to);
         let mut own = ids_by_key(self.store.groups_with_keys(&service, &keys).await?);
@@ -96,6 +99,20 @@ impl GroupLoader<'_> {
         }
         self.read_groups(&missing.groups).await?;
         Ok(missing.groups.len())
+    }
+
+    /// The host's rules. The first call reads them, and the changes to headers then keep them current.
+    async fn find_rules(&self) -> Result<BTreeSet<GroupId>, StoreError> {
+        if let Some(rules) = &lock(self.index).rules {
+            return Ok(rules.clone());
+        }
+        let marked = stored_values(self.store, &service_domain(self.host), ALL_ACCOUNTS_KEY).await?;
+        let mut rules = BTreeSet::from_iter(marked.iter().filter_map(|(group, _)| GroupId::of_address(group)));
+        self.read_headers(&rules, Cause::Query).await?;
+        let mut index = lock(self.index);
+        rules.retain(|id| index.is_rule(*id));
+        index.rules = Some(rules.clone());
+        Ok(rules)
     }
 
     fn addresses(&self, ids: &BTreeSet<GroupId>) -> Result<Vec<BareJid>, StoreError> {
@@ -162,7 +179,8 @@ impl GroupLoader<'_> {
             // The record leads from the cached version to the stored one, so only the difference is read.
             (Some(known), Some(header), Some(change))
                 if known.header.as_deref() == Some(&change.before)
-                    && change.new_version.as_ref() == Some(&header.version) =>
+                    && change.new_version.as_ref() == Some(&header.version)
+                    && change.before.is_rule == header.is_rule =>
             {
                 let members = self.read_member_changes(id, address, change).await?;
                 let is_confirmed = known.is_confirmed || !is_lookup;
@@ -202,7 +220,8 @@ impl GroupLoader<'_> {
         header: Option<Arc<Header>>,
     ) -> Result<(), StoreError> {
         let account_count = lock(self.index).account_count();
-        let members = if header.is_some() && account_count > 0 {
+        let lists_members = header.as_ref().is_some_and(|it| !it.is_rule);
+        let members = if lists_members && account_count > 0 {
             // One member more than there are cached accounts is enough to tell which are fewer.
             let from_start = "";
             read_member_page(self.store, address, from_start, account_count + 1).await?

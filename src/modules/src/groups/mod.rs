@@ -6,6 +6,7 @@
 //! | part | subject |
 //! |---|---|
 //! | `stored`, `requests` | a group and its stored form; the requests to a group |
+//! | `membership` | who is in a group, also in a group of all accounts, which is a rule |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
 //! | `change` | the record of a change, which is stored until the change is published |
 //! | `index`, `loading`, `cache` | the cached groups; how a router reads them and their changes, and when |
@@ -21,6 +22,7 @@ mod change;
 pub mod commands;
 mod index;
 mod loading;
+mod membership;
 mod publish;
 mod requests;
 mod service;
@@ -38,6 +40,8 @@ use vesta_engine::module::{Module, Spec};
 use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
 pub(crate) use self::cache::GroupCache;
+pub use self::membership::Members;
+pub(crate) use self::membership::read_users;
 pub(crate) use self::publish::{REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
 pub(crate) use self::requests::{
     GroupChanged, NAMESPACE as REQUEST_NAMESPACE, ReferenceRequest, privacy_reference_key,

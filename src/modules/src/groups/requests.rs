@@ -45,6 +45,12 @@ pub(super) enum Request {
     Delegate(bool),
     /// Marks the group as containing every account, if it has room for this many. `None` removes the mark.
     IncludeAll(Option<usize>),
+    /// Turns a hidden group of all accounts into a rule, or deletes some of the members that a rule still stores.
+    Settle,
+    /// Makes a rule accept stored members, if a shared group has room for this many.
+    PrepareSharing(usize),
+    /// Ends a rule that is about to be shared or to end, if it stores this many members.
+    EndRule(usize),
     /// Fails unless the group has room for this many members.
     CheckSize(usize),
     /// Records which group this one replaces, or that the rename is complete.
@@ -71,6 +77,10 @@ impl ShardRequest for Request {
             Self::Delegate(true) => verb("delegate"),
             Self::Delegate(false) => verb("end-delegation"),
             Self::IncludeAll(count) => verb("include-all").with_optional("count", count.map(|it| it.to_string())),
+            // A router before protocol version 11 takes this for `Publish`, which does no harm.
+            Self::Settle => verb("publish").with("settle", "true"),
+            Self::PrepareSharing(count) => verb("prepare-sharing").with("count", count.to_string()),
+            Self::EndRule(count) => verb("end-rule").with("count", count.to_string()),
             Self::CheckSize(count) => verb("check-size").with("count", count.to_string()),
             Self::RenameFrom(name) => verb("rename-from").with_optional("name", name.as_ref()),
             Self::Delete => verb("delete"),
@@ -93,6 +103,7 @@ impl Request {
 
     pub(super) fn parse(element: &Element) -> Result<Self, StanzaError> {
         let text = |name| element.attribute(name).map(str::to_owned);
+        let count = text("count").and_then(|it| it.parse().ok());
         Ok(match element.name() {
             "create" => Request::Create { name: text("name").unwrap_or_default() },
             "show" => Request::Show,
@@ -103,11 +114,14 @@ impl Request {
             "set-name" => {
                 Request::SetName { member: jid_attribute(element, "jid")?, name: text("name").unwrap_or_default() }
             }
+            "publish" if text("settle").is_some() => Request::Settle,
             "publish" => Request::Publish,
             "delegate" => Request::Delegate(true),
             "end-delegation" => Request::Delegate(false),
-            "include-all" => Request::IncludeAll(text("count").and_then(|it| it.parse().ok())),
-            "check-size" => Request::CheckSize(text("count").and_then(|it| it.parse().ok()).unwrap_or(0)),
+            "include-all" => Request::IncludeAll(count),
+            "prepare-sharing" => Request::PrepareSharing(count.ok_or(Condition::BadRequest)?),
+            "end-rule" => Request::EndRule(count.ok_or(Condition::BadRequest)?),
+            "check-size" => Request::CheckSize(count.unwrap_or(0)),
             "rename-from" => Request::RenameFrom(text("name")),
             "delete" => Request::Delete,
             _ => return Err(Condition::BadRequest.into()),

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use vesta_engine::roster::Group;
+use vesta_engine::roster::{Audience, Group};
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_notice::Notice;
@@ -23,7 +23,7 @@ pub const SUBDOMAIN: &str = "roster-groups";
 pub(super) const GROUP_KEY: &str = "group";
 /// Present if user managers may change the members of a group that carries rights.
 pub(super) const DELEGATED_KEY: &str = "delegated";
-/// Present if every account of the host is a member.
+/// Present if every account of the host is a member. The value is a `membership::Mark`.
 pub(super) const ALL_ACCOUNTS_KEY: &str = "all-accounts";
 /// Has the former name while a rename is incomplete.
 pub(super) const RENAMED_FROM_KEY: &str = "renamed-from";
@@ -72,6 +72,10 @@ pub(super) fn member_key(member: &Jid) -> String {
 
 pub(super) fn no_group(name: &str) -> Notice {
     notice!("group-not-found", "there is no group {name:?}", name)
+}
+
+pub(super) fn members_pending(name: &str) -> Notice {
+    notice!("group-members-pending", "the members of {name:?} are still being listed; try again shortly", name)
 }
 
 pub(super) fn not_an_account(name: &Jid, domain: &str) -> Notice {
@@ -143,6 +147,9 @@ pub(super) struct Header {
     /// The name in rosters, if it differs.
     pub(super) label: Option<String>,
     pub(super) sharing: Sharing,
+    /// Whether the host's accounts are members [by rule](super::membership), whatever members are stored. Only a hidden
+    /// group can be a rule.
+    pub(super) is_rule: bool,
     /// Changes with the header and with the members.
     pub(super) version: String,
 }
@@ -151,7 +158,9 @@ impl Header {
     pub(super) fn parse(element: &Element) -> Self {
         let name = attribute_or_empty(element, "name");
         let version = attribute_or_empty(element, "version");
-        Self { name, label: element.attribute("label").map(str::to_owned), sharing: Sharing::parse(element), version }
+        let label = element.attribute("label").map(str::to_owned);
+        let is_rule = element.attribute("rule").is_some();
+        Self { name, label, sharing: Sharing::parse(element), is_rule, version }
     }
 
     pub(super) fn parse_or_report(group: &BareJid, value: &[u8]) -> Option<Self> {
@@ -175,6 +184,7 @@ impl Header {
 
     pub(super) fn to_element(&self, namespace: &str) -> Element {
         let header = Element::new(namespace, "group").with("name", &self.name).with("version", &self.version);
+        let header = header.with_optional("rule", self.is_rule.then_some("true"));
         self.sharing.add_to(header.with_optional("label", self.label.as_ref()))
     }
 
@@ -232,7 +242,7 @@ pub(super) fn find_description(properties: &[String]) -> &str {
     properties.iter().rev().find_map(|it| it.strip_prefix(DESCRIPTION_PREFIX)).unwrap_or_default()
 }
 
-/// One version of a group.
+/// One version of a group. A rule lists no members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LoadedGroup {
     pub(super) header: Arc<Header>,
@@ -278,6 +288,24 @@ impl LoadedGroup {
     pub(super) fn members(&self) -> &BTreeSet<Jid> {
         &self.roster.members
     }
+
+    /// The members, also those of a rule.
+    pub(super) fn to_audience(&self, host: &str) -> Audience {
+        if self.header.is_rule { Audience::of_domain(host) } else { self.members().iter().cloned().collect() }
+    }
+}
+
+/// The members of any of these groups of a host.
+pub(super) fn members_of_any<'a>(host: &str, groups: impl IntoIterator<Item = &'a LoadedGroup>) -> Audience {
+    let mut audience = Audience::default();
+    for group in groups {
+        if group.header.is_rule {
+            audience = audience.combine(&Audience::of_domain(host), |is_listed, is_account| is_listed || is_account);
+        } else {
+            audience.extend(group.members());
+        }
+    }
+    audience
 }
 
 /// Adds a user to a set or removes it. Returns whether the set has changed.
@@ -301,7 +329,7 @@ pub fn shared_group_changes(
         check_name(label).map_err(|_| NAME_RULE)?;
     }
     let version = hash_name(&format!("{name} {label:?} {sharing:?} {members:?}"))[..VERSION_DIGITS].to_owned();
-    let header = Header { name: name.into(), label: label.map(str::to_owned), sharing, version };
+    let header = Header { name: name.into(), label: label.map(str::to_owned), sharing, is_rule: false, version };
     let members =
         members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
     Ok(members.chain([header.to_store_change()]).collect())

@@ -2,17 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::FutureExt;
+use vesta_engine::Store;
 use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::testing::World;
 use vesta_xmpp::payload::roster::{Roster, Subscription};
-use vesta_xmpp::{Element, Jid, PresenceType, StanzaType};
+use vesta_xmpp::{Element, Jid, PresenceType, StanzaType, ns};
 
 use super::requests::{NAMESPACE, Request};
 use super::{Sharing, group_address};
 use crate::transcript::{assert_iq_response, assert_receives, online_users, send_iq, take_received_xml, world};
 use crate::xep0045_muc::tests::groups::{create_room, grant, join};
 
+const ROOM: &str = "coven@rooms.example.com";
 const ROSTER_QUERY: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
 
 fn run_group_command(world: &World, verb: &str, names: &[&str]) -> Result<Option<Element>, AdminError> {
@@ -348,4 +351,83 @@ fn shared_group_request_names_only_the_groups_in_the_roster() {
     world.forget_received();
     let request = "<sharedgroup xmlns='http://www.jivesoftware.org/protocol/sharedgroup'/>";
     assert_iq_response(&romeo, "get", "", request, "<group>Staff</group> !Hidden");
+}
+
+fn create_rule(world: &World, name: &str) {
+    create_group(world, name, Sharing::Nobody, &[]);
+    request(world, name, &Request::IncludeAll(Some(0)));
+}
+
+fn stored_member_count(world: &World, group: &str) -> u64 {
+    let group = group_address("example.com", Some(group)).expect("an address");
+    world.store().group_size(&group).now_or_never().unwrap().unwrap()
+}
+
+#[test]
+fn rule_gives_its_rights_to_later_accounts_without_storing_or_reading_them() {
+    let world = world("");
+    let [juliet] = online_users(&world, ["juliet"]);
+    create_rule(&world, "All");
+    create_room(&world, &juliet);
+    grant(&world, "All", "member");
+    let [romeo, probe] = online_users(&world, ["romeo", "vesta-probe-0123456789"]);
+    world.forget_caches();
+    world.store().take_calls();
+    assert!(join(&romeo, "romeo").contains("'member'"));
+    assert!(!world.store().take_calls().contains(&"accounts"));
+    assert!(join(&probe, "probe").contains("registration-required"));
+    assert_eq!(stored_member_count(&world, "All"), 0);
+
+    world.forget_received();
+    let query = format!("<query xmlns='{}'><item affiliation='member'/></query>", ns::MUC_ADMIN);
+    assert_iq_response(&juliet, "get", ROOM, &query, "romeo@ !juliet@example.com' !probe");
+    delete_group(&world, "All");
+    assert!(take_received_xml(&romeo).concat().contains("'321'"));
+}
+
+#[test]
+fn group_that_is_shared_with_a_rule_is_seen_by_every_account() {
+    let world = world("");
+    let [doctor, patient] = online_users(&world, ["doctor", "patient"]);
+    create_group(&world, "All", Sharing::Nobody, &[]);
+    create_group(&world, "Doctors", Sharing::Groups(["All".into()].into()), &["doctor"]);
+    patient.receives_nothing();
+    request(&world, "All", &Request::IncludeAll(Some(0)));
+    assert_receives(&patient, &["'set' doctor@ 'to' <group>Doctors", "<presence doctor@example.com/pc"]);
+    doctor.sends("<presence><show>away</show></presence>");
+    assert_receives(&patient, &["doctor@ away"]);
+
+    let newcomer = world.connect("newcomer@example.com/pc");
+    assert_iq_response(&newcomer, "get", "", ROSTER_QUERY, "doctor@ !patient@");
+    delete_group(&world, "All");
+    assert_receives(&patient, &["'remove' doctor@", "unavailable"]);
+}
+
+#[test]
+fn members_keep_their_rights_while_a_list_becomes_a_rule_and_a_list_again() {
+    let world = world("");
+    let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+    create_group(&world, "All", Sharing::Members, &["juliet", "romeo"]);
+    request(&world, "All", &Request::IncludeAll(Some(2)));
+    request(&world, "All", &Request::Configure { label: None, sharing: Sharing::Nobody });
+    create_room(&world, &juliet);
+    grant(&world, "All", "member");
+    join(&romeo, "romeo");
+    for stored_members in [2, 0] {
+        request(&world, "All", &Request::Settle);
+        assert_eq!(stored_member_count(&world, "All"), stored_members);
+    }
+    let share = Request::Configure { label: None, sharing: Sharing::Members };
+    assert!(try_request(&world, "All", &share).unwrap_err().to_string().contains("still being listed"));
+
+    request(&world, "All", &Request::IncludeAll(None));
+    add_members(&world, "All", &["juliet"]);
+    request(&world, "All", &Request::Settle);
+    request(&world, "All", &Request::EndRule(2));
+    add_members(&world, "All", &["romeo"]);
+    request(&world, "All", &Request::EndRule(2));
+    assert_eq!(stored_member_count(&world, "All"), 2);
+    assert!(!take_received_xml(&romeo).concat().contains("unavailable"));
+    let [tybalt] = online_users(&world, ["tybalt"]);
+    assert!(join(&tybalt, "tybalt").contains("registration-required"));
 }

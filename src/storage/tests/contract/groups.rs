@@ -120,3 +120,24 @@ pub async fn values_of_several_groups_are_read_by_range(store: &SqlStore) {
     assert!(found.keys().eq(&groups[1..]));
     assert!(found.values().all(|values| values.keys().eq(["group"])));
 }
+
+pub async fn accounts_are_searched_and_sorted_like_members(store: &SqlStore) {
+    let group = &create_half_of_domain(store).await;
+    let host = "m.example";
+    for (search, is_by_name, is_descending, start, expected) in [
+        ("", false, false, Some(("", "")), "u10"),
+        ("", false, false, Some(("", "v")), ""),
+        ("", false, true, Some(("", "u22")), "u21"),
+        ("", true, false, None, "u69"),
+        ("", true, true, Some(("0emile 158", "zz")), "u11"),
+        ("EMILE 102", false, false, None, "u67"),
+    ] {
+        let query = MemberQuery { group, host, group_size: 60, search, is_by_name, is_descending, start, limit: 1 };
+        let found = store.find_accounts(query).await.expect("the store works");
+        assert_eq!(
+            String::from_iter(found.iter().filter_map(|it| it.account.split('@').next())),
+            expected,
+            "{query:?}"
+        );
+    }
+}

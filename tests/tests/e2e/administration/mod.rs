@@ -2,6 +2,7 @@
 //! are tested in `tests/suites/browser`.
 
 mod access;
+mod all_accounts;
 mod archive;
 mod certificates;
 mod commands;

@@ -130,8 +130,9 @@ impl RoomWriter<'_> {
             let is_in_effect = affiliation == Affiliation::Outcast || has_groups_module(self.call, host.as_str());
             if is_in_effect {
                 let group = Group { domain: Domain(host.clone()), name };
-                let members = none_if_not_found(group.members(self.call).await)?.unwrap_or_default();
-                users.retain(|user| !members.contains(user.as_str()));
+                if let Some(members) = none_if_not_found(group.membership(self.call).await)? {
+                    users.retain(|user| !members.contains(user));
+                }
             }
         }
         Ok(users)

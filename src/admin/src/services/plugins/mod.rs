@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use vesta_common::jobs::Schedule;
-use vesta_engine::roster;
 use vesta_modules::groups::commands::Group;
 use vesta_plugins::Config;
 use vesta_plugins::config::Plugin;
 use vesta_plugins::grpc::Client;
+use vesta_plugins::hub::MemberTest;
 use vesta_xmpp::{BareJid, Jid};
 
 use self::webhooks::{Queue, Wakers};
@@ -120,15 +120,15 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
     }
 }
 
-/// Returns the current version of each group that exists.
-async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, Arc<roster::Group>>> {
+/// Returns the current members of each group that exists.
+async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, MemberTest>> {
     let call = admin.unrestricted_module_call();
     let mut all = HashMap::new();
     for key in groups {
         if let Some(group) = parse_group(key)
-            && let Some(current) = none_if_not_found(group.current(&call).await)?
+            && let Some(members) = none_if_not_found(group.membership(&call).await)?
         {
-            all.insert(key.clone(), current);
+            all.insert(key.clone(), MemberTest(Box::new(move |user| members.contains(user))));
         }
     }
     Ok(all)
@@ -148,8 +148,8 @@ pub(crate) async fn is_restricted_by_group(admin: &Arc<Admin>, account: &BareJid
     let mut config = admin.configuration.plugins();
     config.rules.retain(|rule| !account_lists::is_permissive(rule));
     for group in config.referenced_groups().iter().filter_map(|key| parse_group(key)) {
-        let Some(current) = none_if_not_found(group.current(&call).await)? else { continue };
-        if current.members.contains(account.as_str()) && !group.has_all_accounts(&call).await? {
+        let Some(members) = none_if_not_found(group.membership(&call).await)? else { continue };
+        if members.contains(account) && !group.has_all_accounts(&call).await? {
             return Ok(true);
         }
     }

@@ -7,6 +7,7 @@
 //!
 //! A retraction goes to the members, and then to the other users who have a [copy](super::copies).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,10 +24,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use super::copies::{Copies, Original, retarget, submitted_id};
-use crate::catalog::successor;
 use crate::entity::{decode_stored, stored_values};
+use crate::groups::membership::{is_member, members_after};
 use crate::groups::requests::NAMESPACE;
-use crate::groups::stored::{member_key, read_member_page};
 
 /// The key of a [`Progress`]. The entity `GROUP@broadcast.HOST` stores it, and exists in the store only while a
 /// broadcast is in progress.
@@ -72,7 +72,11 @@ impl ShardRequest for Resume {
 }
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.define_job("broadcast", RESUME_INTERVAL, resume_interrupted);
+    it.define_due_job("broadcast", RESUME_INTERVAL, services_with_broadcasts, resume_interrupted);
+}
+
+async fn services_with_broadcasts(call: CommandContext) -> coded::Result<BTreeSet<String>> {
+    Ok(call.database().domains_with_value(PROGRESS_KEY).await?)
 }
 
 /// The job that completes the broadcasts which have stopped making progress.
@@ -197,9 +201,9 @@ impl Progress {
             None => None,
         };
 
-        let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;
-        if let Some((last, _)) = members.last_key_value() {
-            let deliveries = members.keys().map(|it| self.deliver_to_member(context, &message, original.as_ref(), it));
+        let members = members_after(store, &self.group, &self.last, BATCH_SIZE).await?;
+        if let Some(last) = members.last() {
+            let deliveries = members.iter().map(|it| self.deliver_to_member(context, &message, original.as_ref(), it));
             let outcomes = try_join_all(Vec::from_iter(deliveries)).await?;
             self.record_batch(context, &outcomes).await?;
             self.last = last.to_string();
@@ -281,7 +285,7 @@ impl Progress {
         user: &BareJid,
     ) -> Result<Option<Outcome>, StoreError> {
         let store = context.store();
-        if !context.routes.is_host(user.domain()) || store.data(&self.group, &member_key(user)).await?.is_some() {
+        if !context.routes.is_host(user.domain()) || is_member(store, &self.group, user).await? {
             return Ok(None);
         }
         let user = Jid::from(user.clone());

@@ -18,7 +18,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use super::commands::names_in_any_case;
-use super::stored::{group_address, member_key};
+use super::membership::is_member;
+use super::stored::group_address;
 use crate::account::Account;
 use crate::entity::service_address;
 use crate::manifest::{Manifest, SettingsPlace};
@@ -163,7 +164,7 @@ impl Broadcast {
         if self.config.members
             && let Some(group) = group
         {
-            let is_member = context.store().data(group, &member_key(sender)).await?.is_some();
+            let is_member = is_member(context.store(), group, sender).await?;
             return Ok(is_member && !self.new_accounts.is_limited(context, sender).await?);
         }
         Ok(false)

@@ -4,36 +4,36 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::rename::Rename;
 use vesta_engine::roster;
 use vesta_management::Role::{Administrator, UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Notice, Result, none_if_not_found};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{AccountData, Export};
 use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_fields_unchanged_if_omitted};
-use vesta_management::{CommandContext, Database, Declarations};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::list::{self, GROUPS, GroupRow, GroupSummary};
 use super::members::{self, Member};
+use super::personal_data::GroupPersonalData;
 use super::sharing_fields::SharingFields;
 use super::{all_accounts, bookmarks, description, rights};
 use crate::entity::stored_values;
 use crate::groups::cache::GroupCache;
 use crate::groups::change::PENDING_CHANGE_KEY;
+use crate::groups::membership::{self, Mark};
 use crate::groups::requests::{GroupRenamed, Request, privacy_reference_key};
 use crate::groups::stored::{
-    ALL_ACCOUNTS_KEY, GROUP_KEY, Header, Sharing, check_name, group_address, member_key, no_group, read_members,
-    service_domain,
+    ALL_ACCOUNTS_KEY, Header, Sharing, check_name, group_address, members_pending, no_group, service_domain,
 };
 
 /// The maximum number of members in one add or remove request.
 const BATCH_SIZE: usize = 1_000;
 const REPUBLISH_INTERVAL: Duration = Duration::from_secs(5);
+/// How many unchanged services with a group of all accounts one run of the job checks.
+const SERVICES_CHECKED_PER_RUN: usize = 4;
 
 pub(crate) fn declare(it: &mut Declarations) {
     it.define("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
@@ -76,11 +76,23 @@ pub(crate) fn declare(it: &mut Declarations) {
     .effect = Effect::Change;
     it.define_account_data(GroupPersonalData);
     bookmarks::declare(it);
-    it.define_job("groups", REPUBLISH_INTERVAL, maintain);
+    it.define_due_job("groups", REPUBLISH_INTERVAL, services_to_maintain, maintain);
 }
 
-/// Publishes interrupted changes, updates the catalog, and adds the missing members to the groups that contain every
-/// account.
+async fn services_to_maintain(call: CommandContext) -> Result<BTreeSet<String>> {
+    let database = call.database();
+    let mut services = database.domains_with_value(PENDING_CHANGE_KEY).await?;
+    services.extend(database.domains_with_stale_entries(GROUPS.key).await?);
+    // A change to a group of all accounts makes its entry stale. Accounts that were imported, or whose addition was
+    // lost, leave no trace, so the services that have such a group take turns.
+    let with_all_accounts = database.domains_with_value(ALL_ACCOUNTS_KEY).await?;
+    let run_number = (call.now().0 / REPUBLISH_INTERVAL.as_millis() as u64) as usize;
+    let first = (run_number * SERVICES_CHECKED_PER_RUN).checked_rem(with_all_accounts.len()).unwrap_or(0);
+    services.extend(with_all_accounts.iter().cycle().skip(first).take(SERVICES_CHECKED_PER_RUN).cloned());
+    Ok(services)
+}
+
+/// Publishes interrupted changes, updates the catalog, and maintains the groups of all accounts.
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
     let service = resolve_group_address(&call, host.as_str(), None)?;
     // A group that fails does not hold up the others. The first error is returned at the end.
@@ -93,41 +105,11 @@ async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
         GROUPS.update(call.database(), &service).await?;
         for (group, _) in stored_values(call.database(), service.domain(), ALL_ACCOUNTS_KEY).await? {
             let pages_max = usize::MAX;
-            let filled = all_accounts::fill(&call, host.as_str(), &group, pages_max).await;
+            let filled = all_accounts::settle(&call, host.as_str(), &group, pages_max).await;
             outcome = outcome.and(filled);
         }
     }
     outcome
-}
-
-struct GroupPersonalData;
-
-#[async_trait]
-impl AccountData for GroupPersonalData {
-    /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's
-    /// groups.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
-        let domain = service_domain(rename.new.domain());
-        for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
-            let mut notes = call.properties(&group).await?;
-            let before = notes.properties.clone();
-            for line in &mut notes.properties {
-                if let Some((key @ ("admin" | "administrators"), list)) = line.split_once('=') {
-                    // With a comma at each end, only whole entries match. The next line removes those commas again.
-                    let list = format!(",{list},").replace(&format!(",{},", rename.old), &format!(",{},", rename.new));
-                    *line = format!("{key}={}", &list[1..list.len() - 1]);
-                }
-            }
-            if notes.properties != before {
-                call.save_properties(&group, &notes).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        Ok(export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await?)
-    }
 }
 
 /// Names a group.
@@ -148,7 +130,7 @@ fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>
 }
 
 pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
-    Ok(call.database().data(&resolve_group_address(call, host, Some(group))?, &member_key(user)).await?.is_some())
+    Ok(membership::is_member(call.database(), &resolve_group_address(call, host, Some(group))?, user).await?)
 }
 
 impl Group {
@@ -181,14 +163,25 @@ impl Group {
         header.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
-    /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached
-    /// one.
-    pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
+    /// The group's current members, which are shared with the router's cache. Reads only the changes since the cached
+    /// version.
+    pub async fn membership(&self, call: &CommandContext) -> Result<membership::Members> {
         // This only checks the domain.
         self.address(call)?;
         let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());
-        let group = groups.read_group(call.database(), &self.name).await?;
-        group.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
+        let members = groups.read_members(call.database(), &self.name).await?;
+        members.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
+    }
+
+    /// The group's current version with a list of its members. For a hidden group of all accounts, this reads every
+    /// account, which [`Group::membership`] does not.
+    pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
+        match self.membership(call).await? {
+            membership::Members::Listed(group) => Ok(group),
+            membership::Members::AllAccounts(host) => {
+                members::list_rule(call, &host, self.header(call).await?).await.map(Arc::new)
+            }
+        }
     }
 
     /// Copies the group's members.
@@ -198,9 +191,7 @@ impl Group {
 
     /// Those of the users who are members.
     pub(crate) async fn members_among(&self, call: &CommandContext, users: &BTreeSet<Jid>) -> Result<Vec<Jid>> {
-        let found = read_members(call.database(), &self.address(call)?, users).await?;
-        // A user who is not a member has no stored name.
-        Ok(found.into_iter().filter(|(_, name)| name.is_some()).map(|(user, _)| user).collect())
+        Ok(membership::members_among(call.database(), &self.address(call)?, users).await?)
     }
 
     /// Fetches the group's name in rosters, if that differs, and its sharing.
@@ -225,6 +216,9 @@ impl Group {
     pub async fn set_sharing(&self, call: &CommandContext, label: Option<String>, sharing: Sharing) -> Result<()> {
         self.check_sharing(call, label.as_deref(), &sharing).await?;
         self.extend_privacy_rules(call, label.as_ref().unwrap_or(&self.name)).await?;
+        if sharing != Sharing::Nobody && self.header(call).await?.is_rule {
+            all_accounts::prepare_sharing(call, self.domain.as_str(), &self.address(call)?).await?;
+        }
         self.send_request(call, Request::Configure { label, sharing: sharing.clone() }).await?;
         // An older router ignores the modes that it does not know, so the stored mode is compared with the wanted one.
         let stored_sharing = self.header(call).await?.sharing;
@@ -290,6 +284,9 @@ impl Group {
 
     /// Fails if the group always contains every account, so that its members cannot be chosen.
     async fn require_listed_members(&self, call: &CommandContext) -> Result<()> {
+        if Mark::read(call.database(), &self.address(call)?).await? == Some(Mark::Ending) {
+            return Err(ErrorKind::Conflict.because(members_pending(&self.name)));
+        }
         if self.has_all_accounts(call).await? {
             return Err(failure!(
                 Conflict,
@@ -311,10 +308,13 @@ impl Group {
             return Ok(());
         }
         if !is_wanted {
-            return self.send_request(call, Request::IncludeAll(None)).await;
+            self.send_request(call, Request::IncludeAll(None)).await?;
+            return all_accounts::settle(call, host, &address, PAGES_AT_ONCE).await;
         }
         call.require_unsynchronized(host, &self.name, None).await?;
-        if let Some(account) = self.current(call).await?.members.iter().find(|it| it.domain() != host) {
+        if let membership::Members::Listed(group) = self.membership(call).await?
+            && let Some(account) = group.members.iter().find(|it| it.domain() != host)
+        {
             return Err(invalid!(
                 "group-has-outsiders",
                 "first remove the members on other domains, such as {account}",
@@ -324,7 +324,7 @@ impl Group {
         }
         let account_count = all_accounts::count(call, host).await?;
         self.send_request(call, Request::IncludeAll(Some(account_count))).await?;
-        all_accounts::fill(call, host, &address, PAGES_AT_ONCE).await
+        all_accounts::settle(call, host, &address, PAGES_AT_ONCE).await
     }
 
     /// Adds or removes members in batches. `request` is `Request::Add` or `Request::Remove`.
@@ -393,14 +393,9 @@ async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount
 
 /// The account's groups at its own host.
 pub(crate) async fn names_of_groups(call: &CommandContext, account: &BareJid) -> Result<BTreeSet<String>> {
-    let service = resolve_group_address(call, account.domain(), None)?;
-    let mut names = BTreeSet::new();
-    for (group, _) in stored_values(call.database(), service.domain(), &member_key(account)).await? {
-        if let Some(header) = Header::read(call.database(), &group).await? {
-            names.insert(header.name);
-        }
-    }
-    Ok(names)
+    call.require_host(account.domain())?;
+    let groups = membership::groups_of(call.database(), account).await?;
+    Ok(groups.into_values().map(|header| header.name).collect())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -419,7 +414,8 @@ pub(super) struct Details {
 
 pub(super) async fn get(call: CommandContext, group: Group) -> Result<Details> {
     let header = group.header(&call).await?;
-    let member_count = call.database().group_size(&group.address(&call)?).await?;
+    let member_count =
+        all_accounts::member_count(&call, group.domain.as_str(), &group.address(&call)?, &header).await?;
     let description = description::read(&call, &group.address(&call)?).await?;
     let directory_groups = call.synchronized_among(group.domain.as_str(), [group.name.clone()].into()).await?;
     let summary = GroupSummary::new(header, description, &directory_groups);
@@ -547,9 +543,8 @@ struct MemberSearch {
 }
 
 async fn list_members(call: CommandContext, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
-    // This fails if the group does not exist.
-    group.header(&call).await?;
-    members::page(call.database(), group.domain.as_str(), &group.address(&call)?, &listing).await
+    let header = group.header(&call).await?;
+    members::page(&call, group.domain.as_str(), &group.address(&call)?, &header, &listing).await
 }
 
 #[derive(Deserialize, JsonSchema)]

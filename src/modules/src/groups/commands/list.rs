@@ -12,6 +12,7 @@ use vesta_management::coded::Result;
 use vesta_management::list::{Listing, Page, fold};
 use vesta_xmpp::BareJid;
 
+use super::all_accounts;
 use super::sharing_fields::SharedWith;
 use crate::catalog::{Catalog, Filter, SEPARATOR, has_search, listing_query, number_key, text_key};
 use crate::entity::parse_stored_xml;
@@ -77,6 +78,8 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     };
     let label = header.label.as_deref().unwrap_or_default();
     let size = stored.group.size;
+    // A rule's size changes without its entry, and no other group of the host has more local members.
+    let sorted_size = if header.is_rule { u64::MAX } else { size };
     // The keys are in the order of `ORDERS`.
     let sort_keys: [String; ORDERS.len()] = [
         String::new(),
@@ -86,7 +89,7 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
         text_key(&format!("{:?}", SharedWith::of(&header.sharing))),
         text_key(&format!("{:?}", Vec::from_iter(header.sharing.viewer_groups()))),
         text_key(&description),
-        number_key(size),
+        number_key(sorted_size),
     ];
     CatalogEntry {
         sort_keys: sort_keys.map(Some).into(),
@@ -96,14 +99,12 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     }
 }
 
-/// Reads the summary that `describe` has written. `None` if it is malformed.
-fn parse_row(row: &CatalogRow, directory_groups: &BTreeSet<String>) -> Option<GroupRow> {
+/// Reads the summary that `describe` has written. `None` if it is malformed. `user_count` is the size of a rule.
+fn parse_row(row: &CatalogRow, directory_groups: &BTreeSet<String>, user_count: u64) -> Option<GroupRow> {
     let [size, header, description] = Vec::from_iter(row.summary.splitn(3, SEPARATOR)).try_into().ok()?;
     let header = Header::parse(&parse_stored_xml(header.as_bytes()).ok()?);
-    Some(GroupRow {
-        group: GroupSummary::new(header, description.into(), directory_groups),
-        member_count: size.parse().ok()?,
-    })
+    let member_count = if header.is_rule { user_count } else { size.parse().ok()? };
+    Some(GroupRow { group: GroupSummary::new(header, description.into(), directory_groups), member_count })
 }
 
 /// Returns the page of a host's groups that `listing` asks for.
@@ -113,8 +114,9 @@ pub(super) async fn page(
     service: BareJid,
     listing: &Listing,
 ) -> Result<Page<GroupRow>> {
+    let user_count = all_accounts::count(call, host).await? as u64;
     let matches = |row: &CatalogRow| {
-        let Some(GroupRow { group, .. }) = parse_row(row, &BTreeSet::new()) else { return false };
+        let Some(GroupRow { group, .. }) = parse_row(row, &BTreeSet::new(), user_count) else { return false };
         group.label.iter().chain([&group.name, &group.description]).any(|text| listing.matches_search(text))
     };
     let field = listing.sorted_field::<GroupRow>()?.unwrap_or_default();
@@ -130,7 +132,7 @@ pub(super) async fn page(
     };
     let names = items.iter().map(|it| it.name.clone()).collect();
     let directory_groups = call.synchronized_among(host, names).await?;
-    let items = items.iter().filter_map(|it| parse_row(it, &directory_groups));
+    let items = items.iter().filter_map(|it| parse_row(it, &directory_groups, user_count));
     match order {
         Some(_) => Ok(Page { items: items.collect(), next, total }),
         None => listing.sorted_page(items, |it| it.group.name.clone()),

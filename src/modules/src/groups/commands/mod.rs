@@ -6,6 +6,7 @@ mod description;
 mod groups;
 mod list;
 mod members;
+mod personal_data;
 mod rename;
 mod rights;
 mod sharing_fields;

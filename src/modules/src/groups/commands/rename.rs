@@ -43,9 +43,14 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
     let rooms = rooms_of(&call, &old).await?;
 
     create_copy(&call, &old, &new).await?;
+    // The copy begins as a hidden group, which the mark turns into a rule. So a shared group's copy gets it later.
+    if sharing == Sharing::Nobody {
+        copy_mark(&call, &old, &new).await?;
+    }
     copy_members(&call, &old, &new).await?;
     old.extend_privacy_rules(&call, label.as_ref().unwrap_or(&new.name)).await?;
     new.send_request(&call, Request::Configure { label, sharing }).await?;
+    copy_mark(&call, &old, &new).await?;
     old.replace_as_viewer(&call, Some(&new.name)).await?;
     // The rooms and the host's bookmarks store the group's name, so each of them is told the new one.
     let bookmarks = service_address(Some(ENTITY_NAME), SUBDOMAIN, host);
@@ -85,7 +90,7 @@ async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> 
 }
 
 /// Creates `new` as a hidden group, unless an interrupted rename has done so. Then copies the properties of `old`, and
-/// whether it is delegated and contains all accounts.
+/// whether it is delegated.
 async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
     let source = old.address(call)?;
     let copy = new.address(call)?;
@@ -100,7 +105,12 @@ async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<
     }
     call.save_properties(&copy, &call.properties(&source).await?).await?;
     let is_delegated = rights::is_delegated(call, &source).await?;
-    new.send_request(call, Request::Delegate(is_delegated)).await?;
+    new.send_request(call, Request::Delegate(is_delegated)).await
+}
+
+/// Copies whether `old` contains all accounts.
+async fn copy_mark(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
+    let source = old.address(call)?;
     // `IncludeAll` checks that the group can hold `count` members. The copy only takes over the mark, so the count is
     // 0.
     let count = if all_accounts::is_marked(call, &source).await? { Some(0) } else { None };
@@ -109,6 +119,9 @@ async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<
 
 /// Gives `new` exactly the members of `old`, with their names in rosters.
 async fn copy_members(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
+    if new.header(call).await?.is_rule {
+        return Ok(());
+    }
     let source = old.current(call).await?;
     let existing = new.members(call).await?;
     new.change_members(call, Request::Remove, Vec::from_iter(&existing - &source.members)).await?;

@@ -29,6 +29,9 @@ pub(super) async fn check(
         | Request::Configure { .. }
         | Request::SetName { .. }
         | Request::Publish
+        | Request::Settle
+        | Request::PrepareSharing(_)
+        | Request::EndRule(_)
         | Request::CheckSize(_)
         | Request::RenameFrom(_) => true,
     };

@@ -18,7 +18,7 @@ use crate::groups::cache::{GroupCache, HostGroups};
 use crate::groups::change::{PENDING_CHANGE_KEY, PendingBookmarks};
 use crate::groups::publish::{tell_other_routers, unreachable_router_error};
 use crate::groups::requests::BookmarksChanged;
-use crate::groups::stored::LoadedGroup;
+use crate::groups::stored::{LoadedGroup, members_of_any};
 
 impl PendingBookmarks {
     /// Tells routers and accounts of the recorded changes. Removes the record once every router has answered.
@@ -66,7 +66,9 @@ async fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookm
         return Ok(Audience::of_domain(&context.host.domain));
     }
     let named = groups.query(context, |it| it.groups(&bookmark.groups)).await?;
-    Ok(named.iter().flat_map(LoadedGroup::members).chain(&bookmark.accounts).cloned().collect())
+    let mut recipients = members_of_any(&context.host.domain, &named);
+    recipients.extend(&bookmark.accounts);
+    Ok(recipients)
 }
 
 /// Tells the host's online accounts among `to` that the bookmarks for these targets may have changed.
@@ -90,7 +92,8 @@ pub(crate) async fn signal_moved_members(
     if targets.is_empty() {
         return Ok(());
     }
-    let joined_or_left = Audience::from_iter(before.members() ^ after.members());
+    let host = &context.host.domain;
+    let joined_or_left = before.to_audience(host).combine(&after.to_audience(host), |was, is| was != is);
     signal(context, &Vec::from_iter(targets), joined_or_left).await
 }
 

@@ -13,7 +13,7 @@ use vesta_engine::roster::Audience;
 use vesta_xmpp::Jid;
 
 use crate::groups::index::GroupIndex;
-use crate::groups::stored::{Header, LoadedGroup, Sharing};
+use crate::groups::stored::{Header, LoadedGroup, Sharing, members_of_any};
 
 /// The most addresses in each list of a notice, so that it fits a frame between routers.
 const ADDRESSES_MAX: usize = 2_000;
@@ -95,8 +95,7 @@ impl Related {
             Sharing::Everybody => Audience::of_domain(host),
             Sharing::Members => Audience::default(),
             Sharing::Groups(names) => {
-                let viewers = self.viewers.iter().filter(|it| names.contains(&it.header.name));
-                viewers.flat_map(LoadedGroup::members).cloned().collect()
+                members_of_any(host, self.viewers.iter().filter(|it| names.contains(&it.header.name)))
             }
         };
         audience.extend(group.members());
@@ -112,8 +111,8 @@ pub(super) fn plan(
     after: &LoadedGroup,
     renamed: &BTreeSet<Jid>,
 ) -> Vec<(Audience, Notice)> {
-    let old_members = Audience::from_iter(before.members().iter().cloned());
-    let new_members = Audience::from_iter(after.members().iter().cloned());
+    let old_members = before.to_audience(host);
+    let new_members = after.to_audience(host);
     let old_viewers = related.audience(host, before);
     let new_viewers = related.audience(host, after);
     let is_relabelled = before.roster.name != after.roster.name;

@@ -7,22 +7,23 @@ use async_trait::async_trait;
 use vesta_engine::ClusterFeature;
 use vesta_engine::admin_requests::Forget;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::service::{AccountReference, Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaError};
 
-use super::{bookmarks, names};
+use super::{bookmarks, names, rules};
 use crate::entity::{hash_name, payload_of, values_by_account};
 use crate::groups::bookmarks::list as bookmark_list;
 use crate::groups::change::{PendingChange, read_pending, store_pending};
 use crate::groups::loading::Cause;
+use crate::groups::membership::{Mark, members_after};
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::{LedShards, NAMESPACE, Request, RouterRequest, group_list, member_list};
 use crate::groups::stored::{
     ALL_ACCOUNTS_KEY, DELEGATED_KEY, GROUP_KEY, Header, RENAMED_FROM_KEY, Sharing, VERSION_DIGITS, check_name,
-    group_address, member_key, not_an_account, read_members,
+    group_address, member_key, members_pending, not_an_account, read_members,
 };
 use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, reference_key};
 use crate::refusal::require_upgraded_routers;
@@ -52,6 +53,10 @@ impl Service for Groups {
         }
         let request = Request::parse(&payload)?;
         self.administer_group(context, request).await
+    }
+
+    fn references_to(&self, account: &BareJid) -> Option<Vec<AccountReference>> {
+        Some([member_key(account), bookmark_list::account_key(account)].map(AccountReference::Key).into())
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
@@ -112,9 +117,9 @@ impl Groups {
                 return Err(context.refusal(Condition::Conflict, notice.at("name")));
             }
             (_, None) => return Err(Condition::ItemNotFound.into()),
-            (Request::Show, Some(group)) => {
-                let group = self.cache.group(context, &group.name).await?.ok_or(Condition::ItemNotFound)?;
-                return Ok(Some(member_list("group", &group.members)));
+            (Request::Show, Some(_)) => {
+                let members = members_after(context.store(), &context.account.jid, "", usize::MAX).await?;
+                return Ok(Some(member_list("group", &members)));
             }
             // A failure to republish is ignored here, because an unreachable router must not prevent a further change.
             // That router learns of both changes when the new one is published.
@@ -139,6 +144,7 @@ impl Groups {
         let mut header = before.clone();
         // The name for the one added or renamed member. Without it, the names come from the vCards.
         let mut roster_name = None;
+        let mut writes = Vec::new();
         let mut known = read_members(context.store(), &context.account.jid, &request.users()).await?;
         known.retain(|_, name| name.is_some());
         // These are the users in the request who are members already.
@@ -149,7 +155,17 @@ impl Groups {
                 return self.commit(context, vec![Change::DataRemove { key: GROUP_KEY.into() }], change).await;
             }
             Request::Delegate(is_delegated) => set_mark(context, DELEGATED_KEY, is_delegated.then(String::new)).await?,
-            Request::IncludeAll(count) => self.include_all(context, &header.sharing, count).await?,
+            Request::IncludeAll(count) => {
+                self.include_all(context, &header, count).await?;
+                header.is_rule |= rules::should_be_rule(context, &header).await?;
+            }
+            Request::Settle if header.is_rule => rules::delete_stored_members(context).await?,
+            Request::Settle => header.is_rule = rules::should_be_rule(context, &header).await?,
+            Request::PrepareSharing(count) => {
+                self.check_size(context, &Sharing::Members, count).await?;
+                rules::replace_mark(context, Mark::Standing, Mark::BeforeSharing).await?;
+            }
+            Request::EndRule(count) => writes = rules::end_if_listed(context, &mut header, count).await?,
             Request::CheckSize(count) => self.check_size(context, &header.sharing, count).await?,
             Request::RenameFrom(name) => {
                 require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
@@ -168,6 +184,10 @@ impl Groups {
             }
             Request::Configure { label, sharing } => {
                 check_configuration(context, label.as_deref(), &sharing)?;
+                if header.is_rule && sharing != Sharing::Nobody {
+                    return Err(context.refusal(Condition::Conflict, members_pending(&header.name)));
+                }
+                rules::replace_mark(context, Mark::BeforeSharing, Mark::Standing).await?;
                 header.label = label;
                 header.sharing = sharing;
             }
@@ -183,34 +203,40 @@ impl Groups {
         if header == *before && has_same_members {
             return Ok(());
         }
-        self.save_edit(context, header, change, roster_name).await
+        self.save_edit(context, header, change, roster_name, writes).await
     }
 
-    /// Marks the group as containing every account, if it can hold `count` members. `None` removes the mark. A hidden
-    /// group of all accounts has no size limit, so its size is not checked.
+    /// Marks the group as containing every account, if it can hold `count` members. `None` removes the mark, which a
+    /// rule keeps until it lists its members. A hidden group of all accounts has no size limit.
     async fn include_all(
         &self,
         context: &Context<'_>,
-        sharing: &Sharing,
+        header: &Header,
         count: Option<usize>,
     ) -> Result<(), StanzaError> {
         require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
         if let Some(count) = count
-            && *sharing != Sharing::Nobody
+            && header.sharing != Sharing::Nobody
         {
-            self.check_size(context, sharing, count).await?;
+            self.check_size(context, &header.sharing, count).await?;
         }
-        set_mark(context, ALL_ACCOUNTS_KEY, count.map(|_| String::new())).await
+        let change = match count {
+            Some(_) => Mark::Standing.to_store_change(),
+            None if header.is_rule => Mark::Ending.to_store_change(),
+            None => Change::DataRemove { key: ALL_ACCOUNTS_KEY.into() },
+        };
+        Ok(context.write(vec![change]).await?)
     }
 
-    /// Checks the group's size and its new members, and commits `header` with a new version and the members of
-    /// `change`.
+    /// Checks the group's size and its new members, and commits `header` with a new version, the members of
+    /// `change`, and the further `writes`.
     async fn save_edit(
         &self,
         context: &mut Context<'_>,
         mut header: Header,
         mut change: PendingChange,
         roster_name: Option<String>,
+        mut writes: Vec<Change>,
     ) -> Result<(), StanzaError> {
         let grows = change.added.len() > change.removed.len();
         let becomes_shared = change.before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody;
@@ -228,7 +254,7 @@ impl Groups {
             written.iter().zip(names).map(|(it, name)| Change::DataPut { key: member_key(it), value: name.into() });
         let removed = change.removed.iter().map(|it| Change::DataRemove { key: member_key(it) });
         header.version = new_version(context);
-        let writes = added.chain(removed).chain([header.to_store_change()]).collect();
+        writes.extend(added.chain(removed).chain([header.to_store_change()]));
         change.new_version = Some(header.version);
         self.commit(context, writes, change).await
     }

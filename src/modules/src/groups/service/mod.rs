@@ -7,4 +7,5 @@ mod names;
 mod new_accounts;
 mod other_domains;
 mod rename;
+mod rules;
 mod shared_names;

@@ -1,4 +1,4 @@
-//! Adds a new account to the groups that contain every account. The module's job adds those that this hook has missed.
+//! Adds a new account to the groups that list every account. The module's job adds those that this hook has missed.
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountCreated, Context, Flow, Hook};
@@ -6,8 +6,9 @@ use vesta_xmpp::StanzaError;
 
 use crate::entity::values_by_account;
 use crate::groups::Groups;
+use crate::groups::membership::Mark;
 use crate::groups::requests::Request;
-use crate::groups::stored::{ALL_ACCOUNTS_KEY, service_domain};
+use crate::groups::stored::{ALL_ACCOUNTS_KEY, Header, service_domain};
 use crate::probe_name;
 
 #[async_trait]
@@ -26,7 +27,11 @@ impl Groups {
         if probe_name::matches(account) || self.cache.current(context).await?.has_no_groups() {
             return Ok(());
         }
-        for (group, _) in values_by_account(context, &service_domain(account.domain()), ALL_ACCOUNTS_KEY).await? {
+        for (group, mark) in values_by_account(context, &service_domain(account.domain()), ALL_ACCOUNTS_KEY).await? {
+            let is_rule = Header::read(context.store(), &group).await?.is_some_and(|header| header.is_rule);
+            if is_rule && Mark::parse(&mark) == Mark::Standing {
+                continue;
+            }
             let new_members = [account.clone().into()];
             context.ask_shard(&group, Request::Add(new_members.into())).await?;
         }

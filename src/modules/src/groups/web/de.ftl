@@ -112,6 +112,7 @@ bookmark-url-invalid = Ein Link darf 2048 Bytes haben und weder Skript noch Date
 group-created = Die Gruppe "{ $name }" wurde erstellt.
 group-renamed = Die Gruppe heißt jetzt „{ $name }“.
 group-has-all-accounts = Die Gruppe „{ $name }“ enthält immer jedes Konto.
+group-members-pending = Die Mitglieder von „{ $name }“ werden noch erfasst. Versuchen Sie es gleich noch einmal.
 group-has-outsiders = Entfernen Sie zuerst die Mitglieder anderer Domains, etwa { $account }.
 group-deleted = Die Gruppe "{ $name }" wurde gelöscht.
 group-domain-too-long = Die Domain { $domain } ist zu lang für Gruppen.

@@ -115,6 +115,7 @@ bookmark-url-invalid = A link can have 2048 bytes, and must not hold a script or
 group-created = Created the group "{ $name }".
 group-renamed = Renamed the group to "{ $name }".
 group-has-all-accounts = The group "{ $name }" always contains every account.
+group-members-pending = The members of "{ $name }" are still being listed. Try again shortly.
 group-has-outsiders = First remove the members on other domains, such as { $account }.
 group-deleted = Deleted the group "{ $name }".
 group-domain-too-long = The domain { $domain } is too long to have groups.

@@ -115,6 +115,7 @@ bookmark-url-invalid = Un enlace puede tener 2048 bytes y no debe contener scrip
 group-created = Se creó el grupo "{ $name }".
 group-renamed = El grupo ahora se llama «{ $name }».
 group-has-all-accounts = El grupo «{ $name }» siempre contiene todas las cuentas.
+group-members-pending = Todavía se están registrando los miembros de «{ $name }». Vuelva a intentarlo en breve.
 group-has-outsiders = Quite primero a los miembros de otros dominios, como { $account }.
 group-deleted = Se eliminó el grupo "{ $name }".
 group-domain-too-long = El dominio { $domain } es demasiado largo para tener grupos.

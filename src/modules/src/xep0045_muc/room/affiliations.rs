@@ -43,14 +43,19 @@ fn entry_size(user: &BareJid, nick: Option<&str>, reason: Option<&str>) -> usize
 }
 
 impl Room {
-    /// Lists the users with a given role or affiliation.
+    /// Lists the users with a given role or affiliation. `accounts` stand for a group of all accounts.
     ///
     /// # Errors
     /// `forbidden` if `requester` may not read the list; `bad-request` unless the query names exactly one list.
-    pub(crate) fn list_admin_items(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
+    pub(crate) fn list_admin_items(
+        &self,
+        requester: &Jid,
+        query: &Query,
+        accounts: &[BareJid],
+    ) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
-            (Some(affiliation), None) => self.list_affiliation(requester, *affiliation)?,
+            (Some(affiliation), None) => self.list_affiliation(requester, *affiliation, accounts)?,
             (None, Some(role)) => self.list_role(requester, *role)?,
             _ => return Err(Condition::BadRequest.into()),
         };
@@ -58,13 +63,18 @@ impl Room {
     }
 
     /// The users who have `affiliation`, if `requester` may read that list.
-    fn list_affiliation(&self, requester: &Jid, affiliation: Affiliation) -> Result<Vec<Item>, StanzaError> {
+    fn list_affiliation(
+        &self,
+        requester: &Jid,
+        affiliation: Affiliation,
+        accounts: &[BareJid],
+    ) -> Result<Vec<Item>, StanzaError> {
         self.check_list_access(requester, affiliation)?;
         // An admin command sends its request from the service's own address. It gets only the personal affiliations,
         // because other commands list the groups.
         let is_admin_command = requester.as_str() == self.jid.domain();
         let mut items = Vec::new();
-        for (user, listed) in self.listed_affiliations() {
+        for (user, listed) in self.listed_affiliations(accounts) {
             if listed != affiliation {
                 continue;
             }

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use vesta_engine::roster::Group;
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
-use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::payload::muc::admin::Query;
 use vesta_xmpp::payload::muc::status::Status;
+use vesta_xmpp::payload::muc::{Affiliation, Item};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::broadcast::PresenceUpdate;
 use super::{Effects, Room};
-use crate::groups::reference_key;
+use crate::groups::{Members, reference_key};
 use crate::refusal::Refusal;
 use crate::xep0045_muc::requests::GroupAffiliation;
 
@@ -43,7 +44,7 @@ pub(crate) struct RoomGroups {
     pub(crate) affiliations: BTreeMap<String, Affiliation>,
     /// The groups' members, in the order of [`PRECEDENCE`]. `None` from the loading of the room until the first call
     /// of `Room::apply_groups`.
-    resolved: Option<Vec<(Affiliation, Arc<Group>)>>,
+    resolved: Option<Vec<(Affiliation, Members)>>,
 }
 
 impl RoomGroups {
@@ -70,21 +71,28 @@ impl RoomGroups {
         affiliation_in(self.resolved.as_deref().unwrap_or_default(), user)
     }
 
-    /// The sum of the groups' sizes.
+    /// The sum of the groups' sizes. The room does not know the size of a group of all accounts, so that is unlimited.
     pub(super) fn membership_count(&self) -> usize {
-        self.resolved.iter().flatten().map(|(_, group)| group.members.len()).sum()
+        let size = |members: &Members| match members {
+            Members::Listed(group) => group.members.len(),
+            Members::AllAccounts(_) => usize::MAX,
+        };
+        self.resolved.iter().flatten().map(|(_, members)| size(members)).fold(0, usize::saturating_add)
     }
 }
 
 /// The affiliation that the first of `groups` with this member gives.
-fn affiliation_in(groups: &[(Affiliation, Arc<Group>)], user: &Jid) -> Affiliation {
-    let first = groups.iter().find(|(_, group)| group.members.contains(user.bare_str()));
+fn affiliation_in(groups: &[(Affiliation, Members)], user: &Jid) -> Affiliation {
+    let first = groups.iter().find(|(_, members)| members.contains(user));
     first.map(|(affiliation, _)| *affiliation).unwrap_or_default()
 }
 
 /// Tells resolved groups apart without comparing their members: the same `Arc` always has the same members.
-fn identity((affiliation, group): &(Affiliation, Arc<Group>)) -> (Affiliation, *const Group) {
-    (*affiliation, Arc::as_ptr(group))
+fn identity((affiliation, members): &(Affiliation, Members)) -> (Affiliation, Option<*const Group>) {
+    match members {
+        Members::Listed(group) => (*affiliation, Some(Arc::as_ptr(group))),
+        Members::AllAccounts(_) => (*affiliation, None),
+    }
 }
 
 impl Room {
@@ -110,15 +118,28 @@ impl Room {
             && granted != self.personal_affiliation(user.bare_str())
     }
 
-    /// All affiliation lists, with the members of the groups.
-    pub(super) fn listed_affiliations(&self) -> BTreeMap<BareJid, Affiliation> {
+    /// Whether a client's query asks for a list that it may read, and that includes a group of all accounts.
+    pub(crate) fn lists_all_accounts(&self, requester: &Jid, query: &Query) -> bool {
+        let [Item { affiliation: Some(wanted), .. }] = query.items.as_slice() else { return false };
+        let mut groups = self.groups.resolved.iter().flatten();
+        requester.as_str() != self.jid.domain()
+            && groups.any(|(given, members)| given == wanted && matches!(members, Members::AllAccounts(_)))
+            && self.check_list_access(requester, *wanted).is_ok()
+    }
+
+    /// All affiliation lists, with the members of the groups. A group of all accounts adds only those of `accounts`.
+    pub(super) fn listed_affiliations(&self, accounts: &[BareJid]) -> BTreeMap<BareJid, Affiliation> {
         // A later insertion replaces an earlier one. So the groups come in rising precedence, and personal entries
         // last.
-        let mut all = BTreeMap::new();
-        for (affiliation, group) in self.groups.resolved.iter().flatten().rev() {
-            for member in &group.members {
-                all.insert(member.to_bare(), *affiliation);
-            }
+        let mut all = BTreeMap::<BareJid, _>::new();
+        for (affiliation, members) in self.groups.resolved.iter().flatten().rev() {
+            let users = match members {
+                Members::Listed(group) => Vec::from_iter(group.members.iter().map(Jid::to_bare)),
+                Members::AllAccounts(_) => {
+                    Vec::from_iter(all.keys().chain(accounts).filter(|user| members.contains(user)).cloned())
+                }
+            };
+            all.extend(users.into_iter().map(|user| (user, *affiliation)));
         }
         for (user, affiliate) in self.affiliates.iter() {
             if affiliate.affiliation != Affiliation::None {
@@ -129,7 +150,7 @@ impl Room {
     }
 
     /// Replaces the groups' members, and applies the consequences.
-    pub(crate) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Arc<Group>)>) -> Effects {
+    pub(crate) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Members)>) -> Effects {
         groups.sort_by_key(|(affiliation, _)| PRECEDENCE.iter().position(|it| it == affiliation));
         let mut effects = Effects::default();
         let is_unchanged = self
@@ -156,8 +177,8 @@ impl Room {
     /// those who are absent.
     fn announce_group_changes(
         &self,
-        before: &[(Affiliation, Arc<Group>)],
-        after: &[(Affiliation, Arc<Group>)],
+        before: &[(Affiliation, Members)],
+        after: &[(Affiliation, Members)],
         effects: &mut Effects,
     ) {
         let old = BTreeSet::from_iter(before.iter().map(identity));
@@ -165,9 +186,15 @@ impl Room {
         // Only the members of a group that is in just one of the two lists can be affected.
         let changed_groups =
             before.iter().chain(after).filter(|it| old.contains(&identity(it)) != new.contains(&identity(it)));
-        let users = changed_groups
-            .flat_map(|(_, group)| &group.members)
-            .filter(|user| affiliation_in(before, user) != affiliation_in(after, user));
+        let mut listed = Vec::new();
+        for (_, members) in changed_groups {
+            match members {
+                Members::Listed(group) => listed.push(&group.members),
+                Members::AllAccounts(_) => return self.broadcast_statuses(vec![Status::ConfigurationChanged], effects),
+            }
+        }
+        let users =
+            listed.into_iter().flatten().filter(|user| affiliation_in(before, user) != affiliation_in(after, user));
         self.announce_absent_users(users, effects);
     }
 

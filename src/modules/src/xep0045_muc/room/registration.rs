@@ -174,7 +174,9 @@ impl Room {
         message.append(&Element::new(ns::CLIENT, "body").with_text(text));
         message.append(&form.to_element());
         message.flags.set(Flags::BODY);
-        let administrators = self.listed_affiliations().into_iter().filter(|(_, it)| *it >= Affiliation::Admin);
+        // Of a group of all accounts, only those who are present are asked.
+        let present = Vec::from_iter(self.occupants().map(|occupant| occupant.jid.clone()));
+        let administrators = self.listed_affiliations(&present).into_iter().filter(|(_, it)| *it >= Affiliation::Admin);
         Outgoing { stanza: message.into(), to: administrators.map(|(jid, _)| jid.into()).collect() }
     }
 }

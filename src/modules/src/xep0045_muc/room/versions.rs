@@ -99,7 +99,7 @@ impl Room {
             self.affiliations_version = AffiliationsVersion::default();
             return;
         }
-        let hashes = self.listed_affiliations().into_iter().map(|(person, it)| affiliation_hash(&person, it));
+        let hashes = self.listed_affiliations(&[]).into_iter().map(|(person, it)| affiliation_hash(&person, it));
         self.affiliations_version =
             AffiliationsVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };
     }
@@ -107,7 +107,7 @@ impl Room {
     /// The current version, or `None` if the list is too long to be versioned.
     pub(super) fn current_version(&self) -> Option<AffiliationVersions> {
         let until = Some(format_version(self.affiliations_version.current));
-        (self.affiliates.len() + self.groups.membership_count() <= SENT_AFFILIATIONS_MAX)
+        (self.affiliates.len().saturating_add(self.groups.membership_count()) <= SENT_AFFILIATIONS_MAX)
             .then_some(AffiliationVersions { since: None, until })
     }
 
@@ -137,7 +137,7 @@ impl Room {
 
     /// The changes that lead from an empty affiliation list to the current one.
     fn whole_list_as_changes(&self) -> BTreeMap<BareJid, Transition> {
-        let listed = self.listed_affiliations().into_iter();
+        let listed = self.listed_affiliations(&[]).into_iter();
         listed.map(|(person, to)| (person, Transition { from: Affiliation::None, to })).collect()
     }
 

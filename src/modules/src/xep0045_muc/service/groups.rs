@@ -3,15 +3,35 @@
 use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::Encoded;
-use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::payload::muc::{Affiliation, admin};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, StanzaError};
+use vesta_xmpp::{Element, Jid, StanzaError};
 
 use super::module::MucService;
-use crate::groups::{GroupChanged, ReferenceRequest, upgrade_pending_error};
+use crate::groups::{GroupChanged, ReferenceRequest, read_users, upgrade_pending_error};
 use crate::xep0045_muc::mucsub;
 use crate::xep0045_muc::requests::GroupAffiliation;
 use crate::xep0045_muc::room::{Effects, Room};
+
+/// The most members of a group of all accounts in one affiliation list, which must fit into a stanza.
+const LISTED_ACCOUNTS_MAX: u32 = 10_000;
+
+/// Answers a request for the users with a role or an affiliation. The room does not know the members of a group of all
+/// accounts, so they are read for a list that includes them.
+pub(super) async fn list_users(
+    context: &Context<'_>,
+    room: &Room,
+    requester: &Jid,
+    payload: &Element,
+) -> Result<Element, StanzaError> {
+    let query = admin::Query::parse(payload)?;
+    let accounts = if room.lists_all_accounts(requester, &query) {
+        read_users(context.store(), &context.host.domain, None, LISTED_ACCOUNTS_MAX).await?
+    } else {
+        Vec::new()
+    };
+    Ok(room.list_admin_items(requester, &query, &accounts)?.to_element())
+}
 
 impl MucService {
     /// Applies the changes that the room's groups have had since its last event.
@@ -20,7 +40,7 @@ impl MucService {
         for (name, affiliation) in &room.groups.affiliations {
             // While the groups module is disabled, nobody keeps the groups current. Only bans then stay in force.
             let is_in_force = *affiliation == Affiliation::Outcast || context.hooks.has_module("groups");
-            if is_in_force && let Some(group) = self.groups.group(context, name).await? {
+            if is_in_force && let Some(group) = self.groups.members(context, name).await? {
                 current.push((*affiliation, group));
             }
         }
@@ -57,7 +77,7 @@ impl MucService {
             (None, Some(_)) => return Ok(Some(Effects::default())),
             (None, None) => return Ok(None),
         };
-        if grant.affiliation != Affiliation::None && self.groups.group(context, &grant.group).await?.is_none() {
+        if grant.affiliation != Affiliation::None && self.groups.members(context, &grant.group).await?.is_none() {
             let notice = notice!("group-not-found", "There is no group {name:?}.", name = grant.group);
             return Err(context.refusal(Condition::NotAcceptable, notice.at("group")));
         }

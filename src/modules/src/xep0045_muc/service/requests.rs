@@ -17,6 +17,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::effects::retract;
+use super::groups::list_users;
 use super::module::MucService;
 use super::{discovery, inbox, relay};
 use crate::destruction::Guard;
@@ -80,9 +81,7 @@ impl MucService {
                 context.write(Vec::from_iter(room.moderation_mark(from))).await?;
                 done(moderate(context, room, &retraction, stanza).await?)
             }
-            (ns::MUC_ADMIN, GET) => {
-                reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
-            }
+            (ns::MUC_ADMIN, GET) => reply_with(list_users(context, room, from, &payload).await?),
             (ns::MUC_ADMIN, SET) => {
                 // Only an admin command can suppress the invitations to new members.
                 let invites = !is_from_service || invites_new_members(&payload);

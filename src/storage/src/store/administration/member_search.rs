@@ -12,7 +12,7 @@ use vesta_management::database::{FoundMember, MemberQuery};
 use vesta_management::list::fold;
 
 use super::member_statements::{Source, Statements};
-use super::user_search::{COMMON_MATCHES, UserQuery, WINDOW_ACCOUNTS};
+use super::user_search::{COMMON_MATCHES, FoundUser, UserOrder, UserQuery, WINDOW_ACCOUNTS, split_cursor};
 use crate::database::ColumnType::Text;
 use crate::database::{BulkStatement, Database, Profile, Row, Value, bind_by_name};
 use crate::store::SqlStore;
@@ -150,10 +150,30 @@ impl PageRead<'_> {
     }
 }
 
+/// The query's search as a filter of the host's accounts.
+fn user_query(query: MemberQuery<'_>) -> UserQuery<'_> {
+    UserQuery { domain: query.host, search: query.search, only_locked: false, online: None, online_accounts: &[] }
+}
+
+/// One page of the host's matching accounts, in the form of a group's members.
+pub(super) async fn find_accounts(store: &SqlStore, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
+    let field = if query.is_by_name { "name" } else { "account" };
+    let order = UserOrder { field, is_descending: query.is_descending };
+    let cursor = match query.start {
+        Some((sort_key, account)) => format!("{account} {sort_key}"),
+        None => String::new(),
+    };
+    let found = store.users(user_query(query), order, &cursor, query.limit.min(UNLIMITED)).await?;
+    let to_member = |FoundUser { user, cursor }| {
+        let (_, sort_key) = split_cursor(&cursor);
+        FoundMember { sort_key: sort_key.to_owned(), account: user.account, name: String::new() }
+    };
+    Ok(found.into_iter().map(to_member).collect())
+}
+
 /// One page of a group's matching members.
 pub(super) async fn find(store: &SqlStore, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
-    let users =
-        UserQuery { domain: query.host, search: query.search, only_locked: false, online: None, online_accounts: &[] };
+    let users = user_query(query);
     let query = MemberQuery { limit: query.limit.min(UNLIMITED), ..query };
     PageRead { store, query, users }.page().await
 }

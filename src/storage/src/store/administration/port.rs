@@ -1,5 +1,6 @@
 //! Implements the [`Database`] trait, through which modules' admin commands query the store.
 
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
 use async_trait::async_trait;
@@ -15,7 +16,7 @@ use vesta_xmpp::BareJid;
 
 use super::values::read_account_value;
 use super::{idempotency_keys, member_search};
-use crate::store::{SqlStore, values_by_key};
+use crate::store::{SqlStore, due_domains, values_by_key};
 
 #[async_trait]
 impl Database for SqlStore {
@@ -147,6 +148,10 @@ impl Database for SqlStore {
         member_search::find(self, query).await
     }
 
+    async fn find_accounts(&self, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
+        member_search::find_accounts(self, query).await
+    }
+
     async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError> {
         SqlStore::set_default_recovery_email(self, account, email).await
     }
@@ -174,6 +179,26 @@ impl Database for SqlStore {
 
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError> {
         idempotency_keys::prune(self, domain, expired_before, keys_max).await
+    }
+
+    async fn domains_with_stale_entries(&self, key: &str) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::with_stale_entries(self, key).await
+    }
+
+    async fn domains_with_expired_entries(&self, key: &str, bound: &str) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::with_expired_entries(self, key, bound).await
+    }
+
+    async fn domains_with_idempotency_keys(&self) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::with_idempotency_keys(self).await
+    }
+
+    async fn domains_with_registrations_before(&self, time: u64) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::with_registrations_before(self, time).await
+    }
+
+    async fn domains_with_accounts(&self, domains: &[String]) -> Result<BTreeSet<String>, StoreError> {
+        due_domains::with_accounts(self, domains).await
     }
 
     async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError> {

@@ -154,7 +154,7 @@ impl UserOrder<'_> {
 }
 
 /// A cursor's account and sort key.
-fn split_cursor(cursor: &str) -> (&str, &str) {
+pub(super) fn split_cursor(cursor: &str) -> (&str, &str) {
     cursor.split_once(' ').unwrap_or((cursor, ""))
 }
 
