@@ -299,6 +299,10 @@ hosts.certificate: text
 hosts.domain: text
 hosts.key: text
 hosts.modules: any
+hosts.subdomain_certificates: table
+hosts.subdomain_certificates.certificate: text
+hosts.subdomain_certificates.domain: text
+hosts.subdomain_certificates.key: text
 kubernetes: table
 kubernetes.node: text
 kubernetes.pod_deletion_cost: boolean

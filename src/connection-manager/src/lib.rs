@@ -45,8 +45,8 @@ pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
 pub use random::set_source as set_random_source;
 pub use tls::TlsError;
-pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;
+pub use tls::host_tls::check_certificate;
 pub use tls::https::{HttpsCertificates, certificate_name};
 pub use tls::self_signed::local_ca_file;
 pub use tls::summary::{CertificateSummary, ServedCertificate};

@@ -3,9 +3,11 @@
 //! A stanza passes the built-in rules first, and then each plug-in's filter. A stanza that a room relays to one user,
 //! such as a private message, passes the rules a second time, with that user's real JID as the recipient.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::RwLock;
 use vesta_engine::extension::{
     Decision, EventData, EventKind, Inspector, MessageEvent, MessageEventKind, Observer, PendingDecision,
     format_optional_jid, relay_targets,
@@ -30,7 +32,7 @@ pub struct Extensions {
     plugins: Vec<Client>,
     subscribed_events: Vec<EventKind>,
     subscribed_messages: Vec<MessageEventKind>,
-    hosts: Vec<String>,
+    hosts: RwLock<HashSet<String>>,
     stanza_bytes_max: usize,
     hub: Arc<PluginHub>,
 }
@@ -60,10 +62,16 @@ impl Extensions {
                 .collect::<Result<_, _>>()?,
             subscribed_events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
             subscribed_messages: MessageEventKind::ALL.iter().copied().filter(has_webhook).collect(),
-            hosts,
+            hosts: RwLock::new(HashSet::from_iter(hosts)),
             stanza_bytes_max,
             hub,
         }))
+    }
+
+    /// Replaces the virtual hosts, which can change while the plug-ins and rules stay.
+    pub fn set_hosts(&self, hosts: impl IntoIterator<Item = String>) {
+        let hosts = HashSet::from_iter(hosts);
+        *self.hosts.write() = hosts;
     }
 
     /// The stanza inspector, or `None` if no rule or plug-in selects stanzas.
@@ -94,7 +102,7 @@ impl Extensions {
     }
 
     fn is_local_host(&self, domain: &str) -> bool {
-        self.hosts.iter().any(|host| host == domain)
+        self.hosts.read().contains(domain)
     }
 
     /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote

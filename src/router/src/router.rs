@@ -203,6 +203,13 @@ impl Router {
         self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
     }
 
+    /// Like [`Router::clear_caches`], for the accounts and entities of these domains.
+    pub fn clear_caches_of_domains(&self, domains: &BTreeSet<String>) {
+        // A host also caches other hosts' groups. They stay in memory, and are only checked again.
+        self.engine().invalidate_groups();
+        self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache_of_domains(domains));
+    }
+
     /// Like [`Router::clear_caches`], for one account.
     pub fn clear_cache_of(&self, account: &BareJid) {
         // There are no shards until the cluster is bootstrapped.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::error::{ErrorKind, Result};
+use crate::services::routers::requests::Request;
 use crate::state::Admin;
 use crate::state::settings::{Entry, Setting, is_secret_setting};
 use crate::support::crypto::digest;
@@ -11,7 +12,8 @@ use crate::types::now;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-const SETTING_ROWS_MAX: usize = 10_000;
+/// A connection manager that starts gets all rows in one frame.
+const SETTING_ROWS_MAX: usize = 50_000;
 
 /// Applies the run-time settings again whenever their fingerprint in the database changes.
 pub(crate) async fn poll_settings(admin: Arc<Admin>) {
@@ -52,8 +54,25 @@ impl Admin {
         self.configuration.list_settings(entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
     }
 
+    /// The current rows of the run-time settings. They are read again only if their fingerprint has changed.
     pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
-        Ok(Entry::read_all(&self.store).await?)
+        // The fingerprint is read first, so that the rows are at least as new as it is.
+        let fingerprint = self.store.settings_fingerprint().await?;
+        if let Some(entries) = self.settings.read_at(fingerprint) {
+            return Ok(entries.to_vec());
+        }
+        let entries = Entry::read_all(&self.store).await?;
+        self.settings.remember_read(fingerprint, entries.clone());
+        Ok(entries)
+    }
+
+    /// Asks all routers to apply the run-time settings now, and waits for at most the time that their polls take.
+    pub(crate) async fn refresh_settings_everywhere(&self) {
+        let refresh = self.query_all_routers::<()>(Request::RefreshSettings);
+        // A router that fails, or whose release lacks the request, applies the settings in its next poll.
+        if let Ok(Err(error)) = tokio::time::timeout(POLL_INTERVAL, refresh).await {
+            tracing::debug!(%error, "not all routers have confirmed the run-time settings");
+        }
     }
 
     /// Reads the run-time settings from the database and applies them.
@@ -62,7 +81,7 @@ impl Admin {
     /// The database is unavailable.
     pub async fn refresh_settings(&self) -> vesta_management::Result<()> {
         let entries = self.load_setting_entries().await?;
-        let mut current = self.settings.0.write();
+        let mut current = self.settings.applied.write();
         if let Err(error) = self.configuration.apply(&entries) {
             tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
         }

@@ -78,6 +78,12 @@ impl Admin {
         self.router.engine().host_of(domain).map(str::to_owned)
     }
 
+    /// The virtual host that has this name, or else the nearest one that has it as a subdomain.
+    pub(crate) fn nearest_host(&self, name: &str) -> Option<String> {
+        let engine = self.router.engine();
+        vesta_xmpp::jid::domain_and_parents(name).find(|domain| engine.routes().is_host(domain)).map(str::to_owned)
+    }
+
     pub(crate) fn hosts(&self) -> Vec<String> {
         self.router.engine().routes().domains(vesta_engine::DomainKind::Host).map(str::to_owned).collect()
     }

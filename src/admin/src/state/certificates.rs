@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The key of the settings row with an uploaded chain and its private key, in PEM. The row's `scope` is the virtual
-/// host.
+/// host, or one of its subdomains.
 pub const UPLOAD_KEY: &str = "certificate";
 
 /// Where a certificate comes from, in order of precedence.
@@ -24,7 +24,7 @@ pub enum CertificateSource {
 }
 
 /// A connection manager's report on one certificate. Times are in milliseconds since 1970.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateReport {
     /// The name for which the manager presents it.
     pub name: String,

@@ -21,10 +21,11 @@ mod renewer;
 mod schedule;
 mod server;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
@@ -37,6 +38,8 @@ use crate::state::ManagerState;
 use crate::state::shared_state::SharedState;
 
 const CONCURRENT_ORDERS_MAX: usize = 8;
+/// How many names read their stored certificates at the same time.
+const CONCURRENT_LOADS_MAX: usize = 16;
 
 /// Runs a renewer for each domain name that needs a certificate.
 #[derive(Debug)]
@@ -119,16 +122,15 @@ impl Acme {
     /// Ends the renewers of names that are not in `names`, and loads a renewer for each new name. Returns the new
     /// renewers, which are not running yet.
     async fn update_renewers(&self, names: Vec<String>, permits: &Arc<Semaphore>) -> Vec<Renewer> {
+        let wanted = HashSet::<String>::from_iter(names);
         // Dropping a handle ends the renewer of a name that was removed.
-        self.renewers.lock().retain(|name, _| names.contains(name));
-        let mut added = Vec::new();
-        for name in names {
-            if !self.renewers.lock().contains_key(&name) {
-                let (renewer, handle) = Renewer::load(&name, &self.config, &self.shared, permits).await;
-                self.renewers.lock().insert(name, handle);
-                added.push(renewer);
-            }
-        }
-        added
+        self.renewers.lock().retain(|name, _| wanted.contains(name));
+        let new_names = Vec::from_iter(wanted.into_iter().filter(|name| !self.renewers.lock().contains_key(name)));
+        let load = |name: String| async move {
+            let (renewer, handle) = Renewer::load(&name, &self.config, &self.shared, permits).await;
+            self.renewers.lock().insert(name, handle);
+            renewer
+        };
+        stream::iter(new_names).map(load).buffer_unordered(CONCURRENT_LOADS_MAX).collect().await
     }
 }

@@ -149,6 +149,10 @@ impl Renewer {
 
     /// Does the work that is due, and returns the pause before the next check.
     async fn check(&mut self) -> Result<Duration, Error> {
+        // A name under a wildcard certificate needs no first order. A certificate that it already has is renewed.
+        if self.certificate.is_none() && self.shared.certificates.inherits_valid_certificate(&self.name) {
+            return Ok(IDLE_INTERVAL);
+        }
         self.reload().await?;
         let seconds_left = self.schedule.next_order_at().min(self.next_window_check()) - now();
         if seconds_left > 0 && self.pending_request.is_none() {

@@ -28,10 +28,22 @@ pub struct ManagerControl {
 }
 
 impl ManagerControl {
-    /// Sends a report to every linked router, and returns their responses. `None` if no router's protocol version
-    /// supports reports.
+    /// Sends each linked router the report that `report_for` makes for its id. Returns the ids and responses of those
+    /// that have answered, in the order of the ids. `None` if no router's protocol version supports reports.
+    pub async fn exchange_reports(&self, report_for: impl FnMut(u64) -> Bytes) -> Option<Vec<(u64, Bytes)>> {
+        self.shared.uplink.exchange_reports(report_for).await
+    }
+
+    /// [`ManagerControl::exchange_reports`] with the same report for all routers.
+    #[deprecated(note = "use `exchange_reports`")]
     pub async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
-        self.shared.uplink.report_to_routers(report).await
+        let answers = self.exchange_reports(|_| report.clone()).await?;
+        Some(answers.into_iter().map(|(_, answer)| answer).collect())
+    }
+
+    /// The number of virtual hosts.
+    pub fn host_count(&self) -> usize {
+        self.shared.feature_offer().hosts.len()
     }
 
     /// The number of open connections, and its limit.
@@ -58,7 +70,20 @@ impl ManagerControl {
     /// # Errors
     /// Fails without changing anything if a new host's certificate cannot be loaded.
     pub fn set_hosts(&self, config: &Config) -> Result<(), TlsError> {
-        self.shared.certificates.set_hosts(&config.tls, &certificate_names(config))?;
+        self.reload_hosts(config, None)
+    }
+
+    /// Like [`Self::set_hosts`] and [`Self::set_uploaded_certificates`] in one step, so that no certificate is
+    /// generated for a host that an upload covers.
+    ///
+    /// # Errors
+    /// As [`Self::set_hosts`].
+    pub fn set_hosts_and_uploads(&self, config: &Config, pem_by_name: &HashMap<String, &str>) -> Result<(), TlsError> {
+        self.reload_hosts(config, Some(pem_by_name))
+    }
+
+    fn reload_hosts(&self, config: &Config, uploads: Option<&HashMap<String, &str>>) -> Result<(), TlsError> {
+        self.shared.certificates.set_hosts(&config.tls, &certificate_names(config), uploads)?;
         self.shared.set_hosts(config);
         if let Some(acme) = &self.acme
             && let Some(acme_config) = &config.acme
@@ -73,7 +98,7 @@ impl ManagerControl {
         self.shared.certificates.set_uploads(pem_by_name);
     }
 
-    /// The certificates in use.
+    /// The certificates in use. A host that uses the wildcard certificate of another is not listed.
     pub fn certificates(&self) -> Vec<ServedCertificate> {
         self.shared.certificates.served()
     }

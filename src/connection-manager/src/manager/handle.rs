@@ -107,11 +107,11 @@ impl ConnectionManager {
     }
 }
 
-/// The virtual hosts, and further names that have a certificate of their own.
+/// The virtual hosts, and further names that have a certificate of their own. A name may occur twice.
 pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
     let configured = config.tls.certificates.iter().map(|files| &files.host);
     let others = configured.chain(config.acme.iter().flat_map(|acme| &acme.domain_names));
-    config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
+    config.hosts.iter().chain(others).cloned().collect()
 }
 
 /// Every configured listen address, with the protocol that is served there.

@@ -1,5 +1,6 @@
 //! The state that a manager's connections and tasks share.
 
+mod host_names;
 pub(crate) mod peers;
 pub(crate) mod shared_state;
 
@@ -10,9 +11,11 @@ use arc_swap::ArcSwap;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_common::logins::LoginBuffer;
+use vesta_xmpp::jid::domain_and_parents;
 use vesta_xmpp::negotiation::receiving::{HostOffer, Offer};
 use vesta_xmpp::{Jid, scan};
 
+use self::host_names::HostNames;
 use crate::admission::limits::AdmissionControl;
 use crate::admission::login_budget::{LoginBudget, SessionRequest};
 use crate::admission::login_queue::{LoginQueue, LoginStep, Overloaded};
@@ -33,6 +36,7 @@ pub(crate) struct ManagerState {
     pub(crate) limits: LimitsConfig,
     pub(crate) trusted_proxies: TrustedProxies,
     feature_offer: ArcSwap<Offer>,
+    pub(crate) host_names: ArcSwap<HostNames>,
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) features_by_host: ArcSwap<BTreeMap<String, HostOffer>>,
     pub(crate) public_url: ArcSwap<Option<url::Url>>,
@@ -70,6 +74,7 @@ impl ManagerState {
         let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
         Arc::new(Self {
             feature_offer: ArcSwap::from_pointee(build_feature_offer(config)),
+            host_names: ArcSwap::from_pointee(HostNames::new(&config.hosts)),
             features_by_host: ArcSwap::from_pointee(config.features_by_host.clone()),
             public_url: ArcSwap::from_pointee(config.web.public_url.clone()),
             client_networks: ArcSwap::from_pointee(config.client_networks.clone()),
@@ -114,6 +119,7 @@ impl ManagerState {
         self.kerberos_acceptors.store(Arc::new(config.kerberos_acceptors.clone()));
         self.bind2_feature_flags.store(Arc::new(config.bind2_feature_flags.clone()));
         self.peers.configure(config);
+        self.host_names.store(Arc::new(HostNames::new(&config.hosts)));
         self.feature_offer.store(Arc::new(build_feature_offer(config)));
     }
 
@@ -156,10 +162,8 @@ impl ManagerState {
     /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert
     /// data in such an entity's name (T25).
     pub(crate) fn is_local_entity(&self, entity: &Jid) -> bool {
-        let domain = entity.domain();
-        self.feature_offer.load().hosts.iter().any(|host| {
-            domain.strip_suffix(host.as_str()).is_some_and(|service| service.is_empty() || service.ends_with('.'))
-        })
+        let hosts = self.host_names.load();
+        domain_and_parents(entity.domain()).any(|domain| hosts.contains(domain))
     }
 
     /// The size limit before login, as announced to new streams. It changes with the hosts' login providers.

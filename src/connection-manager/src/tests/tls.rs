@@ -158,7 +158,7 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
         let stream = connect(&world, HOSTS[0]).await;
         let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA384, &leaf_certificate(&stream));
         let certificates = load_certificates(Vec::new(), &world.data_dir.path().join("tls")).expect("certificates");
-        let host = certificates.for_server_name(Some("CAPULET.example"));
+        let host = certificates.for_domain("CAPULET.example");
         assert_eq!(host.end_point_binding.as_deref(), Some(digest.as_ref()));
     });
 }

@@ -33,7 +33,21 @@ impl HttpsCertificates {
     /// # Errors
     /// A new host's certificate cannot be loaded. Nothing has changed then.
     pub fn set_hosts(&self, config: &TlsConfig, hosts: &[String]) -> Result<(), TlsError> {
-        self.0.set_hosts(config, hosts)
+        self.0.set_hosts(config, hosts, None)
+    }
+
+    /// Like [`Self::set_hosts`] and [`Self::set_uploaded_certificates`] in one step, so that no certificate is
+    /// generated for a host that an upload covers.
+    ///
+    /// # Errors
+    /// As [`Self::set_hosts`].
+    pub fn set_hosts_and_uploads(
+        &self,
+        config: &TlsConfig,
+        hosts: &[String],
+        pem_by_name: &HashMap<String, &str>,
+    ) -> Result<(), TlsError> {
+        self.0.set_hosts(config, hosts, Some(pem_by_name))
     }
 
     /// Replaces a host's self-signed certificate with a chain and a key in PEM.
@@ -80,5 +94,5 @@ impl ResolvesServerCert for HttpsCertificates {
 /// # Errors
 /// The file is unreadable, or holds no certificate.
 pub fn certificate_name(path: &Path) -> Result<Option<String>, TlsError> {
-    Ok(super::certificates::read_certificate_names(path)?.into_iter().find(|name| !name.starts_with('*')))
+    Ok(super::host_tls::read_certificate_names(path)?.into_iter().find(|name| !name.starts_with('*')))
 }

@@ -1,6 +1,6 @@
 //! TLS towards clients: rustls on aws-lc-rs, TLS 1.2 and 1.3, preferring the hybrid group X25519MLKEM768.
 //!
-//! The server name in the ClientHello selects the virtual host's certificate ([`certificates`]). A host without one
+//! The server name in the ClientHello selects the virtual host's certificate ([`selection`]). A host without one
 //! gets a self-signed one ([`self_signed`]). The [`ChannelBindings`] come from the connection and the certificate used
 //! in its handshake, so a concurrent reload does not affect them.
 //!
@@ -11,9 +11,12 @@ pub(crate) mod certificates;
 pub(crate) mod client_certificates;
 pub(crate) mod config;
 pub(crate) mod deferred;
+pub(crate) mod host_tls;
 pub(crate) mod https;
 pub(crate) mod names;
+mod selection;
 pub(crate) mod self_signed;
+mod sources;
 pub(crate) mod summary;
 pub(crate) mod trust_store;
 
@@ -81,16 +84,18 @@ pub(crate) async fn read_client_hello(stream: TcpStream) -> io::Result<Box<Start
     LazyConfigAcceptor::new(Acceptor::default(), stream).await.map(Box::new)
 }
 
-/// Completes the server side of the handshake, and returns the stream with its channel bindings.
+/// Completes the server side of the handshake, and returns the stream with its channel bindings. `addressed_host` is
+/// the host in the stream header before STARTTLS.
 ///
 /// # Errors
 /// The peer offered no acceptable parameters, or disconnected.
 pub(crate) async fn accept(
     certificates: &Certificates,
     handshake: Box<StartHandshake<TcpStream>>,
+    addressed_host: Option<&str>,
     asks_for_certificate: bool,
 ) -> io::Result<(Box<TlsStream<TcpStream>>, ChannelBindings)> {
-    let host = certificates.for_server_name(handshake.client_hello().server_name());
+    let host = certificates.for_client(handshake.client_hello().server_name(), addressed_host);
     let config = if asks_for_certificate { &host.mutual_tls_config } else { &host.config };
     let mut stream = Box::new(handshake.into_stream(config.clone()).await?);
     let (_, connection) = stream.get_mut();
@@ -107,7 +112,7 @@ pub(crate) async fn accept_web(
     certificates: &Certificates,
     handshake: Box<StartHandshake<TcpStream>>,
 ) -> io::Result<Box<TlsStream<TcpStream>>> {
-    let host = certificates.for_server_name(handshake.client_hello().server_name());
+    let host = certificates.for_domain(handshake.client_hello().server_name().unwrap_or_default());
     let mut stream = Box::new(handshake.into_stream(host.https_config.clone()).await?);
     let (_, connection) = stream.get_mut();
     connection.set_buffer_limit(Some(BUFFER_BYTES));

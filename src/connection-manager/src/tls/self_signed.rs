@@ -30,16 +30,21 @@ pub fn local_ca_file(data: &Path, host: &str) -> PathBuf {
     data.join(format!("{}.ca.pem", file_name(host)))
 }
 
+/// The files of `host`'s certificate under `data`, which need not exist.
+pub(super) fn certificate_files(data: &Path, host: &str) -> HostCertificate {
+    HostCertificate {
+        host: host.to_owned(),
+        certificate: data.join(format!("{}.crt.pem", file_name(host))),
+        key: data.join(format!("{}.key.pem", file_name(host))),
+    }
+}
+
 /// Returns the files of `host`'s certificate under `data`, and creates them if they are missing.
 ///
 /// # Errors
 /// The directory is not writable, or the host name is not valid in a certificate.
 pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertificate, TlsError> {
-    let files = HostCertificate {
-        host: host.to_owned(),
-        certificate: data.join(format!("{}.crt.pem", file_name(host))),
-        key: data.join(format!("{}.key.pem", file_name(host))),
-    };
+    let files = certificate_files(data, host);
     if files.certificate.exists() && files.key.exists() {
         return Ok(files);
     }

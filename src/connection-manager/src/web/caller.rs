@@ -8,7 +8,6 @@ use url::Url;
 use vesta_common::client_address::from_forwarded_for;
 
 use super::state::{Request, WebServer};
-use crate::tls::names::server_name;
 
 /// The last address in `X-Forwarded-For` that is not a trusted proxy's. The client can forge the addresses before it.
 pub(super) fn client_ip(peer: IpAddr, headers: &HeaderMap, is_trusted: impl Fn(IpAddr) -> bool) -> IpAddr {
@@ -31,5 +30,5 @@ pub(super) fn is_origin_allowed(web: &WebServer, request: &Request) -> bool {
     let Some(host) = Url::parse(origin).ok().and_then(|url| url.host_str().map(str::to_owned)) else { return false };
     authority(request).is_some_and(|authority| authority.host().eq_ignore_ascii_case(&host))
         || web.shared.public_url.load().iter().any(|url| url.host_str() == Some(&host))
-        || web.shared.feature_offer().hosts.iter().any(|domain| server_name(domain) == host)
+        || web.shared.host_names.load().contains_server_name(&host)
 }

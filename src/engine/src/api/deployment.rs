@@ -20,7 +20,8 @@ use crate::data::settings::{Limits, SCRAM_ITERATIONS_MIN, Settings};
 pub(crate) struct Deployment {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
-    pub(crate) hooks_by_host: HashMap<String, Hooks>,
+    /// An engine shares the hooks of the unchanged hosts with the engine that it replaces.
+    pub(crate) hooks_by_host: HashMap<String, Arc<Hooks>>,
     /// The virtual hosts that are [suspended](super::suspension).
     pub(crate) suspended_hosts: BTreeSet<String>,
     /// The services of all virtual hosts, by domain.
@@ -32,9 +33,12 @@ pub(crate) struct Deployment {
     pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
-    /// The number of stanza filters and message watchers of all hosts. Accounts reload their filter rules when a
-    /// run-time setting changes this number.
-    pub(crate) filter_count: u32,
+    /// Whether any host has a stanza filter or a message watcher.
+    pub(crate) has_filters: bool,
+    /// Whether any host has a hook for changes of a session's activity.
+    pub(crate) observes_activity: bool,
+    /// The result of [`Deployment::owning_hosts_by_domain`]. Set on first read.
+    pub(crate) owning_hosts: OnceLock<BTreeMap<String, String>>,
     /// Whether any host has an address policy. If none has, no stanza needs a check.
     pub(crate) has_address_policies: bool,
     /// Caches verifiers between the two steps of a SASL exchange.
@@ -43,14 +47,14 @@ pub(crate) struct Deployment {
 
 impl Deployment {
     /// Combines the hooks of all virtual hosts, and derives the services, privileges and routes from them.
-    pub(crate) fn new(settings: Settings, hooks_by_host: impl Iterator<Item = Hooks>) -> Self {
+    pub(crate) fn new(settings: Settings, hooks_by_host: impl Iterator<Item = Arc<Hooks>>) -> Self {
         let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
-        let hooks_by_host: HashMap<String, Hooks> =
+        let hooks_by_host: HashMap<String, Arc<Hooks>> =
             hooks_by_host.map(|hooks| (hooks.host().domain.clone(), hooks)).collect();
         let (services, collisions) = assign_services(&settings, &hooks_by_host);
         let privileges = privileges_by_account(&hooks_by_host);
-        let filter_count =
-            hooks_by_host.values().map(|hooks| (hooks.filters.len() + hooks.watchers.len()) as u32).sum();
+        let has_filters = hooks_by_host.values().any(|hooks| hooks.filter_count() > 0);
+        let observes_activity = hooks_by_host.values().any(|hooks| !hooks.session_activity.is_empty());
         let has_address_policies = hooks_by_host.values().any(|hooks| !hooks.address_policies.is_empty());
         let routes = route_table(&settings, &hooks_by_host, &services);
         Self {
@@ -62,7 +66,9 @@ impl Deployment {
             routes: Arc::new(routes),
             collisions,
             privileges,
-            filter_count,
+            has_filters,
+            observes_activity,
+            owning_hosts: OnceLock::new(),
             has_address_policies,
             decoy_secret: OnceLock::new(),
             login_cache: LoginCache::default(),
@@ -71,12 +77,16 @@ impl Deployment {
 
     /// Maps each host and service domain to the virtual host that owns its data
     /// ([`Engine::owning_hosts_by_domain`](crate::Engine::owning_hosts_by_domain)).
-    pub(crate) fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
+    pub(crate) fn owning_hosts_by_domain(&self) -> &BTreeMap<String, String> {
+        self.owning_hosts.get_or_init(|| self.assign_owning_hosts())
+    }
+
+    fn assign_owning_hosts(&self) -> BTreeMap<String, String> {
         // Only the owner of each domain matters here, so the claims carry `()` instead of a service.
-        let claims = self.hooks_by_host.iter().flat_map(|(host, hooks)| {
-            let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
-            domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
-        });
+        let claims = self
+            .hooks_by_host
+            .iter()
+            .flat_map(|(host, hooks)| hooks.service_domains().map(move |domain| (domain, host.as_str(), ())));
         let host_names = self.hooks_by_host.keys().map(String::as_str);
         let no_components = std::iter::empty();
         let (assigned, _collisions) = assign_domains(host_names, no_components, claims);
@@ -102,12 +112,17 @@ impl Deployment {
             return Some(hooks);
         }
         let service = self.services.get(domain)?;
-        self.hooks_by_host.get(&service.host)
+        self.hooks_by_host.get(&service.host).map(Arc::as_ref)
     }
 
     /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
     pub(crate) fn owning_host_hooks(&self, domain: &str) -> Option<&Hooks> {
-        self.hooks_for(domain).or_else(|| self.hooks_by_host.get(self.owning_hosts_by_domain().get(domain)?))
+        self.hooks_for(domain).or_else(|| self.hooks_for(self.owning_hosts_by_domain().get(domain)?))
+    }
+
+    /// Whether the account's filter rules are loaded, and are those of its host's modules.
+    pub(crate) fn has_current_rules(&self, account: &Account) -> bool {
+        self.hooks_for(account.jid.domain()).is_some_and(|hooks| account.has_current_rules(hooks.filter_count()))
     }
 
     /// The context for an event of `account`. `None` if its domain is not served, in which case the event is dropped.
@@ -141,7 +156,7 @@ impl Deployment {
 /// Assigns each service domain to one of the virtual hosts that claim it. Also returns the conflicting claims.
 fn assign_services(
     settings: &Settings,
-    hooks_by_host: &HashMap<String, Hooks>,
+    hooks_by_host: &HashMap<String, Arc<Hooks>>,
 ) -> (BTreeMap<String, HostedService>, Vec<DomainCollision>) {
     let claims = hooks_by_host.iter().flat_map(|(host, hooks)| {
         hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
@@ -155,7 +170,7 @@ fn assign_services(
 }
 
 /// Maps each privileged account to its hosts and its privilege at each.
-fn privileges_by_account(hooks_by_host: &HashMap<String, Hooks>) -> HashMap<BareJid, Vec<(String, Privilege)>> {
+fn privileges_by_account(hooks_by_host: &HashMap<String, Arc<Hooks>>) -> HashMap<BareJid, Vec<(String, Privilege)>> {
     let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
     for (host, hooks) in hooks_by_host {
         for (account, privilege) in &hooks.privileges {
@@ -168,7 +183,7 @@ fn privileges_by_account(hooks_by_host: &HashMap<String, Hooks>) -> HashMap<Bare
 /// Builds the routes to all virtual hosts, components and services.
 fn route_table(
     settings: &Settings,
-    hooks_by_host: &HashMap<String, Hooks>,
+    hooks_by_host: &HashMap<String, Arc<Hooks>>,
     services: &BTreeMap<String, HostedService>,
 ) -> RouteTable {
     let mut routes = RouteTable::new(settings.peers.federation.clone());

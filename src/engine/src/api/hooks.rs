@@ -580,6 +580,18 @@ impl Hooks {
         self.modules.iter().any(|module| module.name == name && module.is_enabled)
     }
 
+    /// The domains that the host's services claim, even if a service is disabled or its domain has another owner.
+    pub fn service_domains(&self) -> impl Iterator<Item = &str> {
+        let enabled = self.services.iter().map(|(domain, _)| domain);
+        enabled.chain(&self.reserved_domains).map(String::as_str)
+    }
+
+    /// The number of stanza filters and message watchers. The host's accounts reload their filter rules when a run-time
+    /// setting changes this number.
+    pub(crate) fn filter_count(&self) -> u32 {
+        (self.filters.len() + self.watchers.len()) as u32
+    }
+
     /// The service domains that a module claims, even if the module is disabled or the domains have another owner.
     pub fn claimed_domains(&self, module: &str) -> impl Iterator<Item = &str> {
         self.modules

@@ -2,6 +2,7 @@
 
 mod administration;
 mod policy_change;
+mod rebuild;
 mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +37,7 @@ use crate::data::writes::WriteContinuation;
 use crate::rfc6121::accounts::devices::SessionLogin;
 use crate::rfc6121::accounts::verification::{Verification, VerifiedLogin};
 use crate::rfc6121::accounts::{access_checks, admission, internal, verification};
-use crate::rfc6121::{dispatch, presence, roster, routing};
+use crate::rfc6121::{dispatch, presence, routing};
 
 /// The server's protocol logic. A process has one engine, which all shards share.
 pub struct Engine {
@@ -56,8 +57,8 @@ impl Engine {
     /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must
     /// check [`Engine::domain_collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
-        let hooks = hosts.into_iter().map(|(host, modules)| build_hooks(host, modules));
-        Self { deployment: Deployment::new(settings, hooks) }
+        let hooks = hosts.into_iter().map(|(host, modules)| Self::build_hooks(host, modules));
+        Self::from_hooks(settings, hooks)
     }
 
     /// Replaces the default size limits.
@@ -84,7 +85,7 @@ impl Engine {
 
     /// The hooks of a virtual host, including the data that its modules have registered.
     pub fn hooks(&self, domain: &str) -> Option<&Hooks> {
-        self.deployment.hooks_by_host.get(domain)
+        self.deployment.hooks_by_host.get(domain).map(Arc::as_ref)
     }
 
     /// The services that are disabled because another host or service already owns their domain.
@@ -95,7 +96,7 @@ impl Engine {
     /// Maps each domain to the virtual host that owns its data. It covers the hosts' own domains and those of their
     /// services, enabled or not.
     pub fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
-        self.deployment.owning_hosts_by_domain()
+        self.deployment.owning_hosts_by_domain().clone()
     }
 
     /// The [privileges](Hooks::grant_privilege) that the configuration gives an account, each with its host.
@@ -236,13 +237,18 @@ impl Engine {
     /// # Errors
     /// The store failed. Retry later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
+        store.log_prune(domain, self.archive_cutoff(domain, now), limit).await
+    }
+
+    /// The id below which the messages of a host or a service are past the host's archive retention.
+    pub fn archive_cutoff(&self, domain: &str, now: Timestamp) -> StoredId {
         let retention_ms = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
         let cutoff = match retention_ms {
             Some(retention_ms) => Timestamp(now.0.saturating_sub(retention_ms)),
             // Messages are kept forever, so the cutoff is the earliest time.
             None => Timestamp(0),
         };
-        store.log_prune(domain, StoredId::first_at_or_after(cutoff), limit).await
+        StoredId::first_at_or_after(cutoff)
     }
 
     /// Processes the end of a session, for any reason. `session` is its final state, and is no longer among the
@@ -292,7 +298,7 @@ impl Engine {
 
     /// Whether a module may watch the account `jid`. If the account's caches do not tell, any watcher at its host may.
     pub fn may_be_watched(&self, jid: &Jid, account: Option<&Account>) -> bool {
-        match account.filter(|it| it.has_current_rules(self.deployment.filter_count)) {
+        match account.filter(|it| self.deployment.has_current_rules(it)) {
             Some(account) => account.has_message_watcher,
             None => self.hooks(jid.domain()).is_some_and(|hooks| !hooks.watchers.is_empty()),
         }
@@ -339,7 +345,7 @@ impl Engine {
 
     /// Whether any module has a hook for [`Engine::handle_activity_change`].
     pub fn observes_activity(&self) -> bool {
-        self.deployment.hooks_by_host.values().any(|hooks| !hooks.session_activity.is_empty())
+        self.deployment.observes_activity
     }
 
     /// Notifies the modules that a session was detached or resumed, or that its client's state has changed.
@@ -568,33 +574,10 @@ impl Engine {
         self.hooks(host)?.group_source.as_ref()?.as_any()?.downcast_ref()
     }
 
-    /// Takes over the cached groups of the engine that this one replaces.
-    pub fn inherit_groups(&self, previous: &Self) {
-        for (host, hooks) in &self.deployment.hooks_by_host {
-            let Some(source) = &hooks.group_source else { continue };
-            let Some(previous_hooks) = previous.hooks(host) else { continue };
-            if let Some(previous_source) = previous_hooks.group_source.as_ref().and_then(|it| it.as_any()) {
-                source.inherit(previous_source);
-            }
-        }
-    }
-
     /// The operator's settings.
     pub fn settings(&self) -> &Settings {
         &self.deployment.settings
     }
-}
-
-/// Builds a host's hooks: the engine's own handlers first, then those of the modules.
-fn build_hooks(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
-    let mut hooks = Hooks::new(host);
-    roster::register(&mut hooks);
-    routing::register(&mut hooks);
-    crate::rfc6121::accounts::admin_handler::register(&mut hooks);
-    for module in modules {
-        hooks.add_module(module);
-    }
-    hooks
 }
 
 /// Answers a request that no session has sent: a connection manager's own request to a service, a forwarded HTTP

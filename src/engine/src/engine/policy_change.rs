@@ -33,7 +33,8 @@ impl Engine {
     pub fn policy_change_since(&self, previous: Arc<Self>) -> Option<PolicyChange> {
         let has_changed =
             |host: &&String| self.deployment.policy_versions(host) != previous.deployment.policy_versions(host);
-        let hosts = BTreeSet::from_iter(self.deployment.hooks_by_host.keys().filter(has_changed).cloned());
+        let rebuilt = self.rebuilt_hosts(&previous).map(|(host, _)| host);
+        let hosts = BTreeSet::from_iter(rebuilt.filter(has_changed).cloned());
         if hosts.is_empty() { None } else { Some(PolicyChange { previous, hosts }) }
     }
 

@@ -78,7 +78,7 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return Ok(()) };
-        if !context.account.has_current_rules(self.deployment.filter_count) {
+        if !context.account.has_current_rules(context.hooks.filter_count()) {
             filter::load(&mut context).await?;
         }
         page.messages.retain(|message| context.may_receive(message) && context.session_may_receive(session, message));

@@ -1,6 +1,6 @@
 //! Starts a router's administration layer and gives it access to the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -15,7 +15,7 @@ use vesta_xmpp::BareJid;
 
 use super::ComposeError;
 use super::console::Listeners;
-use super::engine::EngineBuilder;
+use super::engine::{Build, EngineBuilder};
 use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, descriptions, destinations, load, runtime, secrets};
@@ -39,6 +39,7 @@ pub(super) async fn start(
         logo: Mutex::new(super::account_pages_config(&file_settings)?.logo),
         file_settings,
         last_applied_settings,
+        last_checked_settings: Mutex::default(),
         live_settings: live.clone(),
         data_directory: data.to_owned(),
         engine_builder: engines.clone(),
@@ -98,11 +99,19 @@ struct AppliedSettings {
     effective: Arc<Settings>,
 }
 
+/// Rows of the run-time settings that are valid, with the engine that they would give.
+struct CheckedSettings {
+    entries: Vec<Entry>,
+    build: Arc<Build>,
+}
+
 /// The administration layer's access to a router's configuration.
 struct RouterConfiguration {
     /// The configuration at start-up.
     file_settings: Arc<Settings>,
     last_applied_settings: Mutex<AppliedSettings>,
+    /// A command asks several questions about the same change, which is built once.
+    last_checked_settings: Mutex<Option<CheckedSettings>>,
     limits: vesta_admin::listener::Limits,
     logo: Mutex<Option<vesta_admin::account::Logo>>,
     live_settings: LiveSettings,
@@ -125,22 +134,33 @@ impl RouterConfiguration {
 
     /// The configuration and the engine that these run-time settings would give.
     fn build(&self, entries: &[Entry]) -> Result<(Arc<Settings>, Arc<Engine>), Notice> {
-        let effective = runtime::effective_settings(&self.file_settings, entries)
-            .map_err(|error| descriptions::with_integer_code(error, entries))?;
-        match self.engine_builder.build(&effective) {
-            Ok(engine) => Ok((Arc::new(effective), engine)),
-            Err(ComposeError::Config(error)) => Err(error.into()),
-            Err(error) => Err(load::invalid_configuration(error.to_string())),
-        }
-    }
-
-    /// The configuration that these run-time settings give. It is built only if they are not the applied ones.
-    fn effective_settings(&self, entries: &[Entry]) -> Result<Arc<Settings>, Notice> {
         let applied = self.last_applied_settings.lock();
         if applied.entries == entries {
-            return Ok(applied.effective.clone());
+            return Ok((applied.effective.clone(), self.router.engine().clone()));
         }
         drop(applied);
+        let checked = self.last_checked_settings.lock();
+        if let Some(CheckedSettings { build, .. }) = checked.as_ref().filter(|it| it.entries == entries) {
+            return Ok((build.settings.clone(), build.engine.clone()));
+        }
+        drop(checked);
+        let build = self.check(entries)?;
+        *self.last_checked_settings.lock() = Some(CheckedSettings { entries: entries.to_vec(), build: build.clone() });
+        Ok((build.settings.clone(), build.engine.clone()))
+    }
+
+    /// Validates and builds the hosts that these run-time settings would change.
+    fn check(&self, entries: &[Entry]) -> Result<Arc<Build>, Notice> {
+        let effective = runtime::next_settings(&self.file_settings, entries, &self.applied())
+            .map_err(|error| descriptions::with_integer_code(error, entries))?;
+        self.engine_builder.build(Arc::new(effective)).map_err(|error| match error {
+            ComposeError::Config(error) => error.into(),
+            error => load::invalid_configuration(error.to_string()),
+        })
+    }
+
+    /// The configuration that these run-time settings give.
+    fn effective_settings(&self, entries: &[Entry]) -> Result<Arc<Settings>, Notice> {
         let (effective, _engine) = self.build(entries)?;
         Ok(effective)
     }
@@ -152,8 +172,9 @@ impl RouterConfiguration {
     }
 
     /// Gives the router an engine for the `new` settings, and updates the plug-ins' queues and the log level.
-    fn switch_settings(&self, old: &Settings, new: &Settings) -> Result<(), String> {
-        let engine = self.engine_builder.build(new).map_err(|error| error.to_string())?;
+    fn switch_settings(&self, old: &Settings, new: &Arc<Settings>) -> Result<(), String> {
+        let build = self.engine_builder.build(new.clone()).map_err(|error| error.to_string())?;
+        let engine = build.engine.clone();
         let old_engine = self.router.engine().clone();
         for collision in engine.domain_collisions() {
             if !old_engine.domain_collisions().contains(collision) {
@@ -161,17 +182,33 @@ impl RouterConfiguration {
             }
         }
         engine.inherit_groups(&old_engine);
-        self.router.replace_engine(engine);
-        // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a disabled
-        // service's data can change without its shard's leader noticing.
-        if new.hosts != old.hosts || new.modules != old.modules {
+        self.engine_builder.adopt(build);
+        self.router.replace_engine(engine.clone());
+        // Clear the caches of the hosts whose modules may have changed: cached filter rules depend on the modules, and
+        // a disabled service's data can change without its shard's leader noticing.
+        let changed_hosts = new.changed_hosts(old);
+        if new.modules != old.modules {
             self.router.clear_caches();
+        } else if !changed_hosts.is_empty() {
+            self.router.clear_caches_of_domains(&domains_of(&changed_hosts, [&old_engine, &engine]));
         }
         self.engine_builder.hub.retain_queues(|name| new.plugins.grpc.iter().any(|it| it.enabled && it.name == name));
         self.live_settings.set_log_level(&new.telemetry.log);
         tracing::info!(hosts = new.hosts.len(), "applied the run-time settings");
         Ok(())
     }
+}
+
+/// The domains of these hosts, and those of their services in either engine.
+fn domains_of(hosts: &BTreeSet<&str>, engines: [&Engine; 2]) -> BTreeSet<String> {
+    let mut domains = BTreeSet::new();
+    for host in hosts {
+        domains.insert(host.to_string());
+        for hooks in engines.iter().filter_map(|engine| engine.hooks(host)) {
+            domains.extend(hooks.service_domains().map(str::to_owned));
+        }
+    }
+    domains
 }
 
 impl Configuration for RouterConfiguration {
@@ -210,9 +247,10 @@ impl Configuration for RouterConfiguration {
     }
 
     fn check_secret_destinations(&self, before: &[Entry], after: &[Entry], entered: &[&str]) -> Result<(), Notice> {
+        let after = self.effective_settings(after)?;
         // If the stored settings are invalid, this router still uses the last valid ones.
         let before = self.effective_settings(before).unwrap_or_else(|_| self.applied());
-        destinations::check(&before, &runtime::effective_settings(&self.file_settings, after)?, entered)
+        destinations::check(&before, &after, entered)
     }
 
     fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, Notice> {
@@ -277,16 +315,21 @@ impl Configuration for RouterConfiguration {
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
-        let effective = runtime::effective_settings(&self.file_settings, entries)?;
         let mut applied = self.last_applied_settings.lock();
-        if effective != *applied.effective {
+        // The router that has written a change sees it again in its next poll.
+        if applied.entries == entries {
+            return Ok(());
+        }
+        *self.last_checked_settings.lock() = None;
+        let effective = Arc::new(runtime::next_settings(&self.file_settings, entries, &applied.effective)?);
+        if effective != applied.effective {
             self.switch_settings(&applied.effective, &effective)?;
         }
         // A logo from the configuration file takes precedence over one that was uploaded at run time.
         if effective.account_pages.logo.is_none() {
             *self.logo.lock() = vesta_admin::account::Logo::from_settings(entries);
         }
-        *applied = AppliedSettings { entries: entries.to_vec(), effective: Arc::new(effective) };
+        *applied = AppliedSettings { entries: entries.to_vec(), effective };
         Ok(())
     }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::io::Read;
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use vesta_connection_manager::{ClientCa, Config, LimitsConfig};
-use vesta_engine::Engine;
+
 use vesta_engine::login::{self, PasswordRules, Policy};
 use vesta_identity::jwt::{self, AppTokens};
 use vesta_identity::ldap::Ldap;
@@ -16,6 +16,7 @@ use vesta_plugins::Extensions;
 use vesta_xmpp::negotiation::receiving::LoginPolicy;
 
 use crate::config::authentication::{Authentication, PasswordMechanism, Provider, TlsVersion};
+use crate::config::settings::Host;
 use crate::config::{ConfigError, Settings};
 
 const DENY_LIST_BYTES_MAX: u64 = 64 << 20;
@@ -31,29 +32,53 @@ fn config_error_for(key: &'static str) -> impl Fn(String) -> ConfigError {
 /// # Errors
 /// A file named in the settings is unusable.
 pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
+    let mut builder = PolicyBuilder::default();
     let mut policies = BTreeMap::new();
-    let mut deny_lists: BTreeMap<_, Arc<HashSet<String>>> = BTreeMap::new();
     for host in &settings.hosts {
+        policies.insert(host.domain.clone(), builder.build(settings, host, plugins)?);
+    }
+    Ok(policies)
+}
+
+/// The listed passwords and the file of a deny list.
+type DenyListSource = (Vec<String>, Option<PathBuf>);
+
+/// Builds login policies. Hosts that have the same deny list share one copy of it.
+#[derive(Clone, Default)]
+pub(super) struct PolicyBuilder {
+    deny_lists: BTreeMap<DenyListSource, Weak<HashSet<String>>>,
+}
+
+impl PolicyBuilder {
+    pub(super) fn build(
+        &mut self,
+        settings: &Settings,
+        host: &Host,
+        plugins: &Arc<Extensions>,
+    ) -> Result<Policy, ConfigError> {
         let config = Authentication::for_host(settings, host)?;
-        // Hosts that inherit the same deny list share one copy of it.
-        let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
-        let denied = match deny_lists.get(&source) {
-            Some(shared) => Arc::clone(shared),
-            None => load_password_deny_list(&config)?,
-        };
-        deny_lists.insert(source, denied.clone());
+        let denied = self.deny_list(&config)?;
         let providers =
             config.providers.iter().map(|provider| build_provider(provider, &config, &host.domain, plugins));
-        let policy = Policy {
+        Ok(Policy {
             providers: providers.collect::<Result<_, ConfigError>>()?,
             passwords: PasswordRules { length_min: config.password_length_min, denied },
             token_lifetime: if config.sasl2 { config.token_lifetime.0 } else { Duration::ZERO },
             external_token_lifetime: config.external_token_lifetime.0,
             partial_verifiers: config.partial_verifiers,
-        };
-        policies.insert(host.domain.clone(), policy);
+        })
     }
-    Ok(policies)
+
+    fn deny_list(&mut self, config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
+        let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
+        if let Some(shared) = self.deny_lists.get(&source).and_then(Weak::upgrade) {
+            return Ok(shared);
+        }
+        let denied = load_password_deny_list(config)?;
+        self.deny_lists.retain(|_, list| list.strong_count() > 0);
+        self.deny_lists.insert(source, Arc::downgrade(&denied));
+        Ok(denied)
+    }
 }
 
 /// Builds one identity provider of the host `domain`.
@@ -134,39 +159,25 @@ fn decode_utf16(bytes: &[u8], to_unit: fn([u8; 2]) -> u16) -> String {
 pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, ConfigError> {
     let mut cas = BTreeMap::new();
     for host in &settings.hosts {
-        let config = Authentication::for_host(settings, host)?;
-        if let Some(path) = config.client_ca_file.as_ref()
-            && config.has(Provider::Certificate)
-        {
-            let ca = ClientCa::load(path).map_err(|error| ConfigError::Invalid {
-                key: "authentication.client_ca_file",
-                reason: error.to_string(),
-            })?;
+        if let Some(ca) = client_ca(&Authentication::for_host(settings, host)?)? {
             cas.insert(host.domain.clone(), ca);
         }
     }
     Ok(cas)
 }
 
-/// Sets the login mechanisms and TLS requirements that the connection manager offers for each host.
-pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
-    manager.client_cas = client_cas(settings)?;
-    for host in &settings.hosts {
-        let config = Authentication::for_host(settings, host)?;
-        let features = engine.hooks(&host.domain).map_or(&[][..], |hooks| &hooks.bind_features);
-        manager.bind2_feature_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
-        let networks = manager.client_networks.entry(host.domain.clone()).or_default();
-        networks.allowed = config.allowed_networks.iter().map(|range| range.0).collect();
-        networks.blocked = config.blocked_networks.iter().map(|range| range.0).collect();
-        let login = &mut manager.features_by_host.entry(host.domain.clone()).or_default().login;
-        apply_login_settings(login, &config);
-        login.bind_features = features.iter().map(|(namespace, _)| namespace.to_string()).collect();
+/// A host's CA for client certificates, if it accepts them.
+pub(super) fn client_ca(config: &Authentication) -> Result<Option<ClientCa>, ConfigError> {
+    let Some(path) = &config.client_ca_file else { return Ok(None) };
+    if !config.has(Provider::Certificate) {
+        return Ok(None);
     }
-    Ok(())
+    let ca = ClientCa::load(path).map_err(|error| error.to_string());
+    ca.map(Some).map_err(config_error_for("authentication.client_ca_file"))
 }
 
 /// Sets one host's SASL mechanisms and TLS requirements.
-fn apply_login_settings(login: &mut LoginPolicy, config: &Authentication) {
+pub(super) fn apply_login_settings(login: &mut LoginPolicy, config: &Authentication) {
     let has_internal_passwords = config.has(Provider::Internal);
     // A directory or a plug-in needs the password itself, which SCRAM does not send.
     let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);

@@ -197,17 +197,23 @@ struct InstalledCertificate {
 impl HostCertificateUpdater {
     /// Follows the current list of hosts, and installs their uploaded certificates and those from ACME.
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
-        let mut hosts =
-            Vec::from_iter(self.running_router.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
+        let engine = self.running_router.router.engine().clone();
+        let mut hosts = Vec::from_iter(engine.routes().domains(DomainKind::Host).map(str::to_owned));
+        let entries = Entry::read_all(&self.running_router.store).await?;
         let updated = certificates.clone();
         let config = self.config.clone();
         let names = hosts.clone();
-        tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
-        let entries = Entry::read_all(&self.running_router.store).await?;
-        certificates.set_uploaded_certificates(&super::domains::uploads_by_host(&entries));
+
+        let update = move || {
+            let uploads = super::domains::stored_uploads(&entries, |domain| engine.routes().is_host(domain));
+            updated.set_hosts_and_uploads(&config, &names, &uploads)
+        };
+        tokio::task::spawn_blocking(update).await??;
+
         // A host with configured certificate files needs no certificate from ACME.
         hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
-        self.installed_certificates.retain(|host, _| hosts.contains(host));
+        // The hosts are sorted.
+        self.installed_certificates.retain(|host, _| hosts.binary_search(host).is_ok());
         let mut outcome = Ok(());
         for host in hosts {
             // One host's failure must not hold up the others' renewals.

@@ -8,8 +8,10 @@ use vesta_admin::domains::certificates::{CertificateReport, CertificateSource, U
 use vesta_admin::domains::deployment::{Deployment, Service};
 use vesta_admin::settings::Entry;
 use vesta_connection_manager::{AcmeStatus, ManagerControl, ServedCertificate};
+use vesta_xmpp::jid::domain_and_parents;
 
 use super::Roles;
+use super::manager_hosts::ManagerHosts;
 use crate::config::Settings;
 use crate::config::load::host_modules_config;
 use crate::config::peers::service_domains;
@@ -23,8 +25,8 @@ fn modules_of(settings: &Settings, host: &str) -> Option<vesta_modules::Config> 
 }
 
 /// The domains of a host's services and components that other servers connect to.
-fn federated_subdomains(settings: &Settings, host: &str) -> Vec<String> {
-    let services = modules_of(settings, host).map(|modules| service_domains(&modules, host)).unwrap_or_default();
+pub(super) fn federated_subdomains(settings: &Settings, modules: &vesta_modules::Config, host: &str) -> Vec<String> {
+    let services = service_domains(modules, host);
     let components = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
     services.into_iter().chain(components.map(|it| it.domain.clone())).collect()
 }
@@ -36,7 +38,8 @@ pub fn dns_services(settings: &Settings, host: &str) -> Vec<Service> {
         ("xmpp-client", host.to_owned(), &clients.starttls),
         ("xmpps-client", host.to_owned(), &clients.direct_tls),
     ];
-    for domain in [host.to_owned()].into_iter().chain(federated_subdomains(settings, host)) {
+    let subdomains = modules_of(settings, host).map(|modules| federated_subdomains(settings, &modules, host));
+    for domain in [host.to_owned()].into_iter().chain(subdomains.unwrap_or_default()) {
         records.extend([
             ("xmpp-server", domain.clone(), &federation.starttls),
             ("xmpps-server", domain, &federation.direct_tls),
@@ -68,21 +71,26 @@ pub(super) fn deployment(settings: &Settings, roles: Roles, data: &Path, host: &
     })
 }
 
-/// The uploaded certificates by host.
-pub(super) fn uploads_by_host(entries: &[Entry]) -> HashMap<String, &str> {
-    entries.iter().filter(|it| it.key == UPLOAD_KEY).map(|it| (it.scope.clone(), it.value.as_str())).collect()
+/// The uploaded certificates of the virtual hosts and of their subdomains, by name.
+pub(super) fn stored_uploads(entries: &[Entry], is_host: impl Fn(&str) -> bool) -> HashMap<String, &str> {
+    let is_served = |entry: &&Entry| domain_and_parents(&entry.scope).any(&is_host);
+    let uploads = entries.iter().filter(|entry| entry.key == UPLOAD_KEY).filter(is_served);
+    uploads.map(|entry| (entry.scope.clone(), entry.value.as_str())).collect()
 }
 
 /// The uploaded certificates by each name that may use them. With ACME, a host's services have certificates of their
-/// own, which the host's upload replaces too. It never replaces that of another host.
-pub(super) fn uploads_by_name<'a>(settings: &Settings, entries: &'a [Entry]) -> HashMap<String, &'a str> {
-    let mut uploads = uploads_by_host(entries);
-    for (host, pem) in uploads.clone() {
-        for name in federated_subdomains(settings, &host) {
-            let is_host = settings.hosts.iter().any(|it| it.domain == name);
-            if !is_host {
-                uploads.insert(name, pem);
-            }
+/// own, which the host's upload replaces too. It replaces neither that of another host nor a service's own upload.
+pub(super) fn uploads_by_name<'a>(hosts: &ManagerHosts, entries: &'a [Entry]) -> HashMap<String, &'a str> {
+    let is_host = |domain: &str| hosts.by_domain.contains_key(domain);
+    let mut uploads = stored_uploads(entries, is_host);
+    let services_use_acme = hosts.settings.acme.enabled && hosts.settings.federation.is_enabled();
+    if !services_use_acme {
+        return uploads;
+    }
+    for (domain, pem) in uploads.clone() {
+        let Some(host) = hosts.by_domain.get(&domain) else { continue };
+        for name in host.federated_subdomains.iter().filter(|name| !is_host(name)) {
+            uploads.entry(name.clone()).or_insert(pem);
         }
     }
     uploads

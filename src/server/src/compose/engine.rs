@@ -1,7 +1,12 @@
 //! Builds the engine, at start-up and again when hosts or settings change.
+//!
+//! A host's modules and login policy depend only on its own table and on the global keys. So a new engine shares them
+//! with the engine in use, unless one of the two has changed.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use vesta_admin::access::{ConfiguredAdministrators, ReportRecipients};
 use vesta_admin::bridges::BridgeReports;
 use vesta_admin::domains::deletion::EntityRemover;
@@ -14,9 +19,11 @@ use vesta_engine::{Engine, Host, Timestamp};
 use vesta_plugins::config::entry_error;
 use vesta_plugins::{Extensions, PluginHub, webhook};
 
+use super::authentication::PolicyBuilder;
 use super::push::NativePush;
 use super::{ComposeError, Roles};
 use crate::config::authentication::{Authentication, Provider};
+use crate::config::settings::Host as HostSettings;
 use crate::config::{ConfigError, Settings, load, secrets};
 
 /// Builds engines, and holds the state that they share across rebuilds.
@@ -30,7 +37,34 @@ pub struct EngineBuilder {
     pub(super) listed_names: Arc<ListedNames>,
     pub(super) removed_files: Arc<RemovedFiles>,
     started_at: Timestamp,
-    has_identity_providers: bool,
+    in_use: Arc<Mutex<Option<Arc<Build>>>>,
+}
+
+/// An engine, with the configuration and the parts that it was built from.
+pub(super) struct Build {
+    pub(super) settings: Arc<Settings>,
+    pub(super) engine: Arc<Engine>,
+    global_modules: GlobalModules,
+    policy_builder: PolicyBuilder,
+}
+
+/// The modules that are built from the global keys, and that all hosts share.
+#[derive(Clone)]
+pub(super) struct GlobalModules {
+    plugins: Arc<Extensions>,
+    admins: Arc<ConfiguredAdministrators>,
+    report_recipients: Arc<ReportRecipients>,
+}
+
+impl GlobalModules {
+    pub(super) fn new(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result<Self, ConfigError> {
+        let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
+        Ok(Self {
+            plugins: plugins(settings, roles, hub)?,
+            admins: Arc::new(ConfiguredAdministrators(admins.collect())),
+            report_recipients: Arc::new(ReportRecipients::new(&settings.plugins)),
+        })
+    }
 }
 
 impl EngineBuilder {
@@ -44,14 +78,8 @@ impl EngineBuilder {
             listed_names: Arc::default(),
             removed_files: Arc::default(),
             started_at: crate::clock::now(),
-            has_identity_providers: roles != Roles::ConnectionManager,
+            in_use: Arc::default(),
         }
-    }
-
-    /// A builder for the run-time settings that a connection manager receives. They lack the providers' secrets, even
-    /// in a single process.
-    pub fn without_identity_providers(&self) -> Self {
-        Self { has_identity_providers: false, ..self.clone() }
     }
 
     /// Builds the engine at start-up, from the configuration file without run-time settings.
@@ -59,55 +87,95 @@ impl EngineBuilder {
     /// # Errors
     /// As [`EngineBuilder::build`], or two hosts, services or components in the file claim the same address.
     pub fn build_initial(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
-        let engine = self.build(settings)?;
-        check_address_collisions(settings, &engine)?;
-        Ok(engine)
+        let build = self.build(Arc::new(settings.clone()))?;
+        check_address_collisions(settings, &build.engine)?;
+        self.adopt(build.clone());
+        Ok(build.engine.clone())
     }
 
-    /// Builds the engine with each host's modules. A connection manager needs only the engine's features, so it loads
-    /// no module secrets.
+    /// Makes this build the one in use, from which later builds take the unchanged hosts.
+    pub(super) fn adopt(&self, build: Arc<Build>) {
+        build.global_modules.plugins.set_hosts(build.settings.hosts.iter().map(|host| host.domain.clone()));
+        let replaced = self.in_use.lock().replace(build);
+        // Freeing an engine takes time, so it happens outside the lock.
+        drop(replaced);
+    }
+
+    /// Builds an engine, which does not affect the one in use. In a connection manager, it has no identity providers
+    /// and no module secrets.
     ///
     /// # Errors
-    /// A host's modules are misconfigured.
-    pub fn build(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
-        let mut hosts = Vec::new();
-        let plugins = plugins(settings, self.roles, self.hub.clone())?;
-        let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
-        let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
-        let report_recipients = Arc::new(ReportRecipients::new(&settings.plugins));
+    /// A host's modules or identity providers are misconfigured.
+    pub(super) fn build(&self, settings: Arc<Settings>) -> Result<Arc<Build>, ComposeError> {
+        let in_use = self.in_use.lock().clone();
+        let previous = in_use.filter(|it| it.settings.has_same_global_keys(&settings));
+        let (global_modules, mut policy_builder) = match &previous {
+            Some(previous) => (previous.global_modules.clone(), previous.policy_builder.clone()),
+            None => (GlobalModules::new(&settings, self.roles, self.hub.clone())?, PolicyBuilder::default()),
+        };
+        let changed_hosts = previous.as_ref().map(|it| settings.changed_hosts(&it.settings)).unwrap_or_default();
+        let mut hooks = Vec::new();
+        let mut logins = BTreeMap::new();
         for host in &settings.hosts {
-            let config = self.modules_config(settings, host)?;
-            let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
-            let host = Host { domain: host.domain.clone() };
-            // Insert before the entity capabilities module, which must be last because it hashes the features of all
-            // others.
-            let before_last = modules.len().saturating_sub(1);
-            let server_modules: [Arc<dyn Module>; 9] = [
-                vesta_modules::disabled_modules(&config),
-                admins.clone(),
-                report_recipients.clone(),
-                self.listed_names.clone(),
-                self.removed_files.clone(),
-                self.service_administration.clone(),
-                self.bridge_reports.clone(),
-                Arc::new(EntityRemover),
-                plugins.clone(),
-            ];
-            let extension_modules = crate::config::extensions::load_modules(settings, &host)?;
-            modules.splice(before_last..before_last, server_modules.into_iter().chain(extension_modules));
-            hosts.push((host, modules));
+            let domain = &host.domain;
+            if let Some(previous) = &previous
+                && !changed_hosts.contains(domain.as_str())
+            {
+                hooks.extend(previous.engine.share_hooks(domain));
+                logins.extend(previous.engine.settings().logins.get(domain).map(|it| (domain.clone(), it.clone())));
+                continue;
+            }
+            let modules = self.host_modules(&settings, host, &global_modules)?;
+            hooks.push(Engine::build_hooks(Host { domain: domain.clone() }, modules));
+            if self.roles != Roles::ConnectionManager {
+                logins.insert(domain.clone(), policy_builder.build(&settings, host, &global_modules.plugins)?);
+            }
         }
-        let engine_settings = self.engine_settings(settings, &plugins)?;
-        let engine = Engine::new(engine_settings, hosts).with_limits(engine_limits(settings));
-        Ok(Arc::new(engine.with_suspended_hosts(settings.suspended_hosts.clone())))
+        let engine_settings = vesta_engine::engine::Settings {
+            roster_items_max: settings.limits.roster_items,
+            scram_iterations: settings.authentication.scram_iterations,
+            logins,
+            inspector: global_modules.plugins.inspector(),
+            observer: global_modules.plugins.observer(),
+            peers: super::peers::engine_settings(&settings, self.roles)?,
+        };
+        let engine = Engine::from_hooks(engine_settings, hooks).with_limits(engine_limits(&settings));
+        let engine = Arc::new(engine.with_suspended_hosts(settings.suspended_hosts.clone()));
+        Ok(Arc::new(Build { settings, engine, global_modules, policy_builder }))
+    }
+
+    /// A host's modules, in execution order.
+    pub(super) fn host_modules(
+        &self,
+        settings: &Settings,
+        host: &HostSettings,
+        global: &GlobalModules,
+    ) -> Result<Vec<Arc<dyn Module>>, ComposeError> {
+        tracing::debug!(host = host.domain, "building the modules of a host");
+        let config = self.modules_config(settings, host)?;
+        let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
+        // Insert before the entity capabilities module, which must be last because it hashes the features of all
+        // others.
+        let before_last = modules.len().saturating_sub(1);
+        let server_modules: [Arc<dyn Module>; 9] = [
+            vesta_modules::disabled_modules(&config),
+            global.admins.clone(),
+            global.report_recipients.clone(),
+            self.listed_names.clone(),
+            self.removed_files.clone(),
+            self.service_administration.clone(),
+            self.bridge_reports.clone(),
+            Arc::new(EntityRemover),
+            global.plugins.clone(),
+        ];
+        let extension_modules =
+            crate::config::extensions::load_modules(settings, &Host { domain: host.domain.clone() })?;
+        modules.splice(before_last..before_last, server_modules.into_iter().chain(extension_modules));
+        Ok(modules)
     }
 
     /// A host's module configuration, completed with its secrets and with the values from other tables.
-    fn modules_config(
-        &self,
-        settings: &Settings,
-        host: &crate::config::settings::Host,
-    ) -> Result<vesta_modules::Config, ComposeError> {
+    fn modules_config(&self, settings: &Settings, host: &HostSettings) -> Result<vesta_modules::Config, ComposeError> {
         let mut config = load::host_modules_config(&settings.modules, host)?;
         if config.upload.url.is_empty() {
             config.upload.url = super::web::upload_url(settings, self.roles, &host.domain).unwrap_or_default();
@@ -124,27 +192,6 @@ impl EngineBuilder {
         config.archive.is_searchable = settings.storage.search_index;
         config.components.external = super::peers::components_of(settings, &host.domain);
         Ok(config)
-    }
-
-    /// The engine's settings that belong to no module.
-    fn engine_settings(
-        &self,
-        settings: &Settings,
-        plugins: &Arc<Extensions>,
-    ) -> Result<vesta_engine::engine::Settings, ComposeError> {
-        let logins = if self.has_identity_providers {
-            super::authentication::policies(settings, plugins)?
-        } else {
-            Default::default()
-        };
-        Ok(vesta_engine::engine::Settings {
-            roster_items_max: settings.limits.roster_items,
-            scram_iterations: settings.authentication.scram_iterations,
-            logins,
-            inspector: plugins.inspector(),
-            observer: plugins.observer(),
-            peers: super::peers::engine_settings(settings, self.roles)?,
-        })
     }
 }
 

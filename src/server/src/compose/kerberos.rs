@@ -1,12 +1,11 @@
 //! Builds and checks the connection manager's Kerberos acceptors.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use vesta_connection_manager::kerberos::Acceptor;
 use vesta_connection_manager::{Config, LimitsConfig};
 
-use crate::config::authentication::{Authentication, Kerberos, Provider};
+use crate::config::authentication::{Authentication, Provider};
 use crate::config::{ConfigError, Settings};
 
 const REPLAY_CACHE_FILE: &str = "kerberos-replay-cache";
@@ -14,36 +13,26 @@ const REPLAY_CACHE_FILE: &str = "kerberos-replay-cache";
 /// base64, with SASL2's requests.
 const TICKET_ELEMENT_BYTES: usize = 72 << 10;
 
-/// The acceptor of each host that has Kerberos logins and a keytab, by domain.
-pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<String, Acceptor>, ConfigError> {
-    let mut acceptors = BTreeMap::new();
-    for host in &settings.hosts {
-        let config = Authentication::for_host(settings, host)?;
-        if config.has(Provider::Kerberos)
-            && let Kerberos { keytab_file: Some(keytab_file), realms, .. } = config.kerberos
-        {
-            let domain = host.domain.clone();
-            let replay_cache = data.join(REPLAY_CACHE_FILE);
-            acceptors.insert(domain.clone(), Acceptor { domain, keytab_file, realms, replay_cache });
-        }
+/// The acceptor of a host that has Kerberos logins and a keytab. Reads no file, so that a broken keytab cannot block
+/// changes of other settings at run time.
+pub(super) fn acceptor(config: &Authentication, domain: &str, data: &Path) -> Option<Acceptor> {
+    if !config.has(Provider::Kerberos) {
+        return None;
     }
-    Ok(acceptors)
+    Some(Acceptor {
+        domain: domain.to_owned(),
+        keytab_file: config.kerberos.keytab_file.clone()?,
+        realms: config.kerberos.realms.clone(),
+        replay_cache: data.join(REPLAY_CACHE_FILE),
+    })
 }
 
-/// Sets the acceptors, and raises the default size limit before login so that a ticket fits. Reads no file, so that a
-/// broken keytab cannot block changes of other settings at run time.
-pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, data: &Path) -> Result<(), ConfigError> {
-    manager.kerberos_acceptors = acceptors(settings, data)?;
+/// Raises the default size limit before login, so that a ticket fits.
+pub(super) fn allow_large_tickets(manager: &mut Config) {
     let limit = &mut manager.limits.stanza_bytes_before_auth;
-    for host in &settings.hosts {
-        // The limit depends on the keytab and not on the provider: an administrator can enable the provider at run
-        // time, but the memory budgets are fixed at start-up.
-        let has_keytab = Authentication::for_host(settings, host)?.kerberos.keytab_file.is_some();
-        if has_keytab && *limit == LimitsConfig::default().stanza_bytes_before_auth {
-            *limit = TICKET_ELEMENT_BYTES;
-        }
+    if *limit == LimitsConfig::default().stanza_bytes_before_auth {
+        *limit = TICKET_ELEMENT_BYTES;
     }
-    Ok(())
 }
 
 fn invalid(reason: String) -> ConfigError {
@@ -63,7 +52,9 @@ pub(super) fn prepare(manager: &Config) -> Result<(), ConfigError> {
 /// Checks the library and the keytabs without writing anything. Returns a warning if a cluster's node has no keytab.
 pub(crate) fn check(settings: &Settings) -> Result<Option<&'static str>, ConfigError> {
     let mut warning = None;
-    for acceptor in acceptors(settings, Path::new(""))?.values() {
+    for host in &settings.hosts {
+        let config = Authentication::for_host(settings, host)?;
+        let Some(acceptor) = acceptor(&config, &host.domain, Path::new("")) else { continue };
         if settings.cluster.join.is_empty() || acceptor.keytab_file.exists() {
             acceptor.check().map_err(invalid)?;
         } else {

@@ -4,39 +4,38 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_connection_manager::reputation::FAILURES_TTL;
-use vesta_connection_manager::{
-    Config, DrainTiming, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
-};
-use vesta_engine::Engine;
-
+use super::manager_hosts::ManagerHosts;
 use super::{ComposeError, RedisReputation, node_name, open_files};
 use crate::config::Settings;
 use crate::config::address::IpRange;
 use crate::config::secrets::Credentials;
+use crate::config::settings::SubdomainCertificate;
+use vesta_connection_manager::reputation::FAILURES_TTL;
+use vesta_connection_manager::{
+    Config, DrainTiming, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
+};
 
 /// The directory in the data directory that holds the certificates that Vesta has issued.
 pub const CERTIFICATES_DIRECTORY: &str = "certificates";
 
 /// Builds the connection manager's configuration, except for the router addresses.
-pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {
-    let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
+pub(super) fn config(hosts: &ManagerHosts, data: &Path) -> Result<Config, ComposeError> {
+    let settings = &*hosts.settings;
+    let domains: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
-    let mut config = Config::new(hosts, data.join(CERTIFICATES_DIRECTORY));
+    let mut config = Config::new(domains, data.join(CERTIFICATES_DIRECTORY));
     config.name = node_name(settings).into();
     configure_listeners(&mut config, settings);
     config.acme = super::web::acme_config(settings);
     if let Some(acme) = &mut config.acme {
+        acme.domain_names = super::web::acme_names(hosts);
         acme.external_account = crate::config::secrets::acme_external_account(settings)?;
     }
-    config.peers = super::peers::manager_config(settings, engine)?;
+    config.peers = super::peers::manager_config(hosts)?;
     config.require_tls = clients.require_tls;
-    configure_stream_features(&mut config, settings, engine);
-    super::authentication::configure_manager(&mut config, settings, engine)?;
     config.tls = tls_config(settings, data);
     config.limits = limits_config(settings);
-    super::kerberos::configure_manager(&mut config, settings, data)?;
-    super::authentication::allow_large_tokens(&mut config);
+    hosts.configure(&mut config);
     config.liveness = LivenessConfig {
         ping_after_idle: clients.keepalive_interval.0,
         tcp_user_timeout: clients.tcp_user_timeout.0,
@@ -65,18 +64,6 @@ fn configure_listeners(config: &mut Config, settings: &Settings) {
     config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
 }
 
-/// Sets the stream features that the hosts' modules offer.
-fn configure_stream_features(config: &mut Config, settings: &Settings, engine: &Engine) {
-    // The stream feature is per listener. Whether a given host allows registration is checked when the request is
-    // handled.
-    config.offers_registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
-    for host in &settings.hosts {
-        let offer = config.features_by_host.entry(host.domain.clone()).or_default();
-        offer.features = engine.stream_features(&host.domain);
-        offer.invitations = engine.accepts_invitations(&host.domain);
-    }
-}
-
 /// The addresses of the cluster's routers.
 pub fn router_addresses(settings: &Settings) -> Vec<Arc<str>> {
     settings.cluster.join.iter().map(|name| name.as_str().into()).collect()
@@ -95,12 +82,17 @@ pub fn drain_timing(settings: &Settings) -> DrainTiming {
 
 /// The certificate files that the configuration names.
 pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
-    let configured = settings.hosts.iter().filter_map(|host| {
-        let certificate = host.certificate.clone()?;
-        let key = host.key.clone()?;
-        Some(HostCertificate { host: host.domain.clone(), certificate, key })
-    });
-    configured.chain(super::web::certificate(settings)).collect()
+    let mut certificates = Vec::new();
+    for host in &settings.hosts {
+        if let Some((certificate, key)) = host.certificate.clone().zip(host.key.clone()) {
+            certificates.push(HostCertificate { host: host.domain.clone(), certificate, key });
+        }
+        for SubdomainCertificate { domain, certificate, key } in host.subdomain_certificates.iter().cloned() {
+            certificates.push(HostCertificate { host: domain, certificate, key });
+        }
+    }
+    certificates.extend(super::web::certificate(settings));
+    certificates
 }
 
 /// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload

@@ -11,7 +11,6 @@ use tokio_util::task::TaskTracker;
 use vesta_admin::nodes::process::record_listener;
 use vesta_admin::{Admin, Health};
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
-use vesta_engine::Engine;
 use vesta_router::cluster::join::{JoinError, join, record_rollback};
 use vesta_router::{Dialers, LinkAcceptor, RouterMetrics};
 use vesta_wire::administration::Administration;
@@ -21,8 +20,9 @@ use vesta_wire::tls::Security;
 
 use super::console::Listeners;
 use super::console_tls::ManagerCertificates;
-use super::engine::EngineBuilder;
+use super::engine::{EngineBuilder, check_addresses_unique};
 use super::in_process::{LocalDialer, NoPeersDialer};
+use super::manager_hosts::ManagerHosts;
 use super::reporting::Reporter;
 use super::rollback::{RollbackWatch, has_used_a_database};
 use super::router::{self, RunningRouter, make_directory};
@@ -162,7 +162,7 @@ impl Node {
         let config = router::single_process_config(&self.settings);
         let raft = router::open_raft(&config)?;
         let running_router =
-            router::build(&self.settings, config, dialers, raft, store, engine.clone(), router_metrics).await?;
+            router::build(&self.settings, config, dialers, raft, store, engine, router_metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         join(running_router.router.clone(), running_router.raft.clone()).await?;
         self.create_first_administrator().await?;
@@ -173,7 +173,7 @@ impl Node {
             self.serve_grpc(listener, self.cluster_security()?, services, &running_router);
         }
         let dialer = Arc::new(LocalDialer(Arc::new(LinkAcceptor(running_router.router.clone()))));
-        self.start_client_listeners(&engine, None, dialer, metrics)?.wait_until_ready().await;
+        self.start_client_listeners(None, dialer, metrics)?.wait_until_ready().await;
         self.settings_received.cancelled().await;
         for bridge in bridges {
             self.spawn(async {
@@ -332,9 +332,9 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.cluster_security()?, self.tasks.clone(), self.stop_token.clone()));
-        let engine = self.engine_builder.build_initial(&self.settings)?;
+        check_addresses_unique(&self.settings)?;
         let routers = manager::router_addresses(&self.settings);
-        let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
+        let connections = self.start_client_listeners(Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, host_name(), connections));
         }
@@ -344,12 +344,12 @@ impl Node {
     /// Starts the connection manager. Without `routers`, it attaches to the router in this process.
     fn start_client_listeners(
         &mut self,
-        engine: &Engine,
         routers: Option<Vec<Arc<str>>>,
         dialer: Arc<dyn AttachDialer>,
         metrics: Metrics,
     ) -> Result<&Handle, ComposeError> {
-        let mut config = manager::config(&self.settings, &self.data_directory, engine)?;
+        let hosts = ManagerHosts::new(self.settings.clone(), None, &self.engine_builder, &self.data_directory)?;
+        let mut config = manager::config(&hosts, &self.data_directory)?;
         super::kerberos::prepare(&config)?;
         let roles = if routers.is_some() { Roles::ConnectionManager } else { Roles::All };
         config.web = super::web::config(&self.settings, &self.data_directory, roles)?;
@@ -362,7 +362,7 @@ impl Node {
         if !self.settings.administration.login_history_retention.0.is_zero() {
             self.spawn(handle.control().forward_logins());
         }
-        self.spawn(reporter.run());
+        self.spawn(reporter.run(hosts));
         self.manager_certificates.set(handle.https_certificates()).expect("a node starts one connection manager");
         self.certificate_expiry.watch_hosts(handle.certificate_expiries());
         self.certificate_expiry.watch_acme(handle.control());
@@ -398,7 +398,6 @@ impl Node {
             rebalancer: handle.rebalancer(rebalancing),
             health: self.health.clone(),
             metrics,
-            certificate_expiries: Box::new(handle.certificate_expiries()),
             file_settings: self.settings.clone(),
             live: self.live_settings.clone(),
             data: self.data_directory.clone(),

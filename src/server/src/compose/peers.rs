@@ -7,13 +7,14 @@ use std::sync::Arc;
 use vesta_connection_manager::Rate;
 use vesta_connection_manager::peers::{DomainPolicy, ListenerKind, PeersConfig, TrustStore};
 use vesta_engine::engine::PeerSettings;
-use vesta_engine::{DomainFilter, DomainKind, Engine, RouteTable, is_within};
-use vesta_modules::xep0114_components::{Component, permission_announcements};
+use vesta_engine::{DomainFilter, DomainKind, RouteTable, is_within};
+use vesta_modules::xep0114_components::Component;
 use vesta_xmpp::{Envelope, Jid};
 
 use super::Roles;
+use super::manager_hosts::ManagerHosts;
 use crate::config::peers::{Federation, parse_route};
-use crate::config::{ConfigError, Settings, load, secrets};
+use crate::config::{ConfigError, Settings, secrets};
 
 /// The engine's settings for federation and components.
 pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings, ConfigError> {
@@ -62,13 +63,14 @@ pub fn load_trust_store(settings: &Settings) -> Result<TrustStore, ConfigError> 
 }
 
 /// The connection manager's configuration for federation and components. `None` if neither has a listener.
-pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<PeersConfig>, ConfigError> {
+pub(super) fn manager_config(hosts: &ManagerHosts) -> Result<Option<PeersConfig>, ConfigError> {
+    let settings = &*hosts.settings;
     let listeners = listeners(settings);
     if listeners.is_empty() {
         return Ok(None);
     }
     let federation = &settings.federation;
-    let domain_policy = configured_domains(settings, engine)?;
+    let domain_policy = configured_domains(hosts)?;
     let trust_store = load_trust_store(settings)?;
     let mut routes = BTreeMap::new();
     for (domain, target) in &federation.routes {
@@ -104,29 +106,25 @@ fn listeners(settings: &Settings) -> Vec<(ListenerKind, SocketAddr)> {
     listeners
 }
 
-/// Builds the domain policy from the engine's routes and the hosts' modules.
-fn configured_domains(settings: &Settings, engine: &Engine) -> Result<ConfiguredDomains, ConfigError> {
+/// Builds the domain policy from the hosts, their services and the components.
+fn configured_domains(hosts: &ManagerHosts) -> Result<ConfiguredDomains, ConfigError> {
+    let peers = engine_settings(&hosts.settings, Roles::ConnectionManager)?;
+    let mut routes = RouteTable::new(peers.federation);
     let mut greetings = BTreeMap::new();
     let mut block_list_domains = BTreeSet::new();
-    for host in &settings.hosts {
-        let mut modules = load::host_modules_config(&settings.modules, host)?;
-        modules.components.external = components_of(settings, &host.domain);
-        if modules.block_lists.enabled {
-            block_list_domains.extend(modules.block_lists.sources.iter().map(|it| it.domain().to_owned()));
-        }
-        for component in &modules.components.external {
-            let domain = component.address.to_string();
-            if let Some(announcements) = permission_announcements(&modules, &host.domain, &domain) {
-                greetings.insert(domain, announcements);
-            }
-        }
+    for domain in peers.components.keys() {
+        routes.add(domain, DomainKind::Component);
     }
-    Ok(ConfiguredDomains {
-        routes: engine.routes().clone(),
-        federation: settings.federation.clone(),
-        greetings,
-        block_list_domains,
-    })
+    // The policy only tells local domains from remote ones, so it does not matter who wins a collision.
+    for (domain, host) in &hosts.by_domain {
+        routes.add(domain, DomainKind::Host);
+        for service in &host.service_domains {
+            routes.add(service, DomainKind::Service);
+        }
+        greetings.extend(host.greetings.clone());
+        block_list_domains.extend(host.block_list_domains.iter().cloned());
+    }
+    Ok(ConfiguredDomains { routes, federation: hosts.settings.federation.clone(), greetings, block_list_domains })
 }
 
 /// Answers the connection manager's questions about domains from the configuration.

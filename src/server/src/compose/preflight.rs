@@ -2,11 +2,14 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 
 use vesta_connection_manager::{StartError, check_certificate};
 
 use super::engine::EngineBuilder;
+use super::manager_hosts::ManagerHosts;
 use super::{ComposeError, Roles, identity, kerberos, manager, router, web};
+use crate::config::authentication::Authentication;
 use crate::config::{Settings, bridges, secrets};
 
 type Check = fn(&Settings, Roles) -> Result<(), ComposeError>;
@@ -75,7 +78,7 @@ fn check_database(settings: &Settings, roles: Roles) -> Result<(), ComposeError>
 /// account has been created.
 fn check_first_administrator(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
     if settings.administration.first_admin_password_file.as_deref().is_some_and(Path::exists) {
-        let engine = EngineBuilder::new(roles).build(settings)?;
+        let engine = EngineBuilder::new(roles).build_initial(settings)?;
         crate::config::first_admin::check(settings, &engine.settings().logins)?;
     }
     Ok(())
@@ -89,12 +92,16 @@ fn check_host_certificates(settings: &Settings, _: Roles) -> Result<(), ComposeE
 }
 
 fn check_manager(settings: &Settings, _: Roles) -> Result<(), ComposeError> {
-    let engine = EngineBuilder::new(Roles::ConnectionManager).build(settings)?;
-    manager::config(settings, Path::new(""), &engine).map(drop)
+    let engines = EngineBuilder::new(Roles::ConnectionManager);
+    let data = Path::new("");
+    let hosts = ManagerHosts::new(Arc::new(settings.clone()), None, &engines, data)?;
+    manager::config(&hosts, data).map(drop)
 }
 
 fn check_keytabs(settings: &Settings, _: Roles) -> Result<(), ComposeError> {
-    for acceptor in kerberos::acceptors(settings, Path::new(""))?.values() {
+    for host in &settings.hosts {
+        let config = Authentication::for_host(settings, host)?;
+        let Some(acceptor) = kerberos::acceptor(&config, &host.domain, Path::new("")) else { continue };
         acceptor.check().map_err(|reason| invalid("authentication.kerberos.keytab_file", reason))?;
     }
     Ok(())

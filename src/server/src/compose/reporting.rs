@@ -13,13 +13,15 @@ use tokio_util::sync::CancellationToken;
 use vesta_admin::Health;
 use vesta_admin::nodes::outcomes::{Outcomes, SLOW_SECONDS, WINDOW};
 use vesta_admin::nodes::process::Process;
-use vesta_admin::nodes::{Directive, ExtendedReport, Load, Order, REPORT_INTERVAL, Report};
+use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
 use vesta_admin::settings::{BAN_KEY, Entry};
 use vesta_admin::types::now;
 use vesta_connection_manager::{LoadReport, ManagerControl, Metrics, Rebalancer, RouterAnswer};
 use vesta_telemetry::capacity;
 
 use super::engine::EngineBuilder;
+use super::manager_hosts::ManagerHosts;
+use super::report_exchange::ReportExchange;
 use super::{Roles, manager};
 use crate::config::{LiveSettings, Settings, runtime};
 use crate::telemetry::autoscaler_target;
@@ -43,7 +45,6 @@ pub struct Reporter {
     pub rebalancer: Rebalancer,
     pub health: Health,
     pub metrics: Metrics,
-    pub certificate_expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
     /// The configuration at start-up.
     pub file_settings: Arc<Settings>,
     pub live: LiveSettings,
@@ -60,33 +61,32 @@ struct ReceivedSettings {
     /// `None` until the first settings have arrived.
     entries: Option<Vec<Entry>>,
     /// The configuration in effect.
-    effective: Settings,
+    hosts: ManagerHosts,
 }
 
 impl Reporter {
-    /// Reports and applies the answers, until the task is dropped.
-    pub async fn run(mut self) {
+    /// Reports and applies the answers, until the task is dropped. `hosts` are those of the configuration file.
+    pub(super) async fn run(mut self, hosts: ManagerHosts) {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
-        let mut received =
-            ReceivedSettings { hash: String::new(), entries: None, effective: (*self.file_settings).clone() };
+        let mut received = ReceivedSettings { hash: String::new(), entries: None, hosts };
         let mut history = MetricHistory { latest: MetricTotals::read(&registry), earlier: VecDeque::new() };
+        let mut exchange = ReportExchange::default();
         let mut is_stopping = false;
         loop {
             self.record_capacity();
             let activity = history.advance(MetricTotals::read(&registry));
-            let report = self.extended_report(activity, &received.hash);
-            let answers = self.control.report_to_routers(serde_json::json!(report).to_string().into()).await;
+            let report = self.build_report(activity, &received.hash);
+            let answers = exchange.send(&self.control, report, received.entries.as_deref().unwrap_or_default()).await;
 
-            let directives: Vec<Directive> =
-                answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
+            let are_routers_too_old = answers.is_none();
+            let directives = answers.unwrap_or_default();
             let with_settings = directives.iter().find(|it| !it.settings_hash.is_empty());
             if let Some(directive) = with_settings {
                 self.receive_settings(directive, &mut received).await;
             }
-            // `answers` is `None` if all linked routers are too old to take reports. No settings will come then, so the
-            // manager must not wait for them.
-            if with_settings.is_some() || answers.is_none() {
+            // Routers that are too old to take reports send no settings, so the manager must not wait for them.
+            if with_settings.is_some() || are_routers_too_old {
                 self.settings_received.cancel();
             }
             self.retry_acme(&directives);
@@ -108,27 +108,13 @@ impl Reporter {
         capacity::record("autoscaler_connections", connections as f64, autoscaler_target("connections"));
     }
 
-    /// The status report, with the last ACME error of each name.
-    fn extended_report(&mut self, activity: Activity, settings_hash: &str) -> ExtendedReport {
-        let Activity { mut load, messages, logins } = activity;
-        load.sessions = self.metrics.sessions.get().max(0) as u64;
-        let mut extended = ExtendedReport::default();
-        for (name, status) in self.control.acme_statuses() {
-            if let Some((_failed_at, cause)) = status.last_failure {
-                extended.acme_errors.extend([(name, cause)]);
-            }
-        }
-        extended.report = self.build_report(load, messages, logins, settings_hash);
-        extended
-    }
-
     /// Applies the run-time settings of a directive, if it has any, with their certificates and bans.
     async fn receive_settings(&self, directive: &Directive, received: &mut ReceivedSettings) {
         let Some(entries) = &directive.settings else { return };
-        if let Err(error) = self.apply_settings(entries, &mut received.effective) {
+        if let Err(error) = self.apply_settings(entries, &mut received.hosts) {
             tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
+            self.control.set_uploaded_certificates(&super::domains::uploads_by_name(&received.hosts, entries));
         }
-        self.control.set_uploaded_certificates(&super::domains::uploads_by_name(&received.effective, entries));
         self.apply_bans(entries, received.entries.as_deref()).await;
         received.hash = directive.settings_hash.clone();
         received.entries = Some(entries.clone());
@@ -151,7 +137,10 @@ impl Reporter {
         tokio::join!(tokio::time::sleep(REPORT_INTERVAL), self.rebalancer.step(&answers));
     }
 
-    fn build_report(&mut self, load: Load, messages: Outcomes, logins: Outcomes, settings_hash: &str) -> Report {
+    /// The status report without the certificates, which `ReportExchange` adds.
+    fn build_report(&mut self, activity: Activity, settings_hash: &str) -> Report {
+        let Activity { mut load, messages, logins } = activity;
+        load.sessions = self.metrics.sessions.get().max(0) as u64;
         let bans = self
             .control
             .bans()
@@ -164,8 +153,8 @@ impl Reporter {
             load,
             messages,
             logins,
-            certificates: (self.certificate_expiries)(),
-            certificate_details: super::domains::certificate_reports(&self.control),
+            certificates: Vec::new(),
+            certificate_details: Vec::new(),
             file_store_problem: self.control.file_store_problem(),
             bans: bans.collect(),
             is_draining: self.metrics.draining.get() != 0,
@@ -180,16 +169,19 @@ impl Reporter {
         }
     }
 
-    fn apply_settings(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
-        let settings = runtime::effective_settings(&self.file_settings, entries)?;
-        if settings != *effective {
-            let engine = self.engines.without_identity_providers().build(&settings)?;
-            let mut config = manager::config(&settings, &self.data, &engine)?;
-            config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
-            self.control.set_hosts(&config)?;
-            self.live.set_log_level(&settings.telemetry.log);
-            *effective = settings;
+    /// Applies the hosts, their settings and the uploaded certificates.
+    fn apply_settings(&self, entries: &[Entry], current: &mut ManagerHosts) -> Result<(), Box<dyn std::error::Error>> {
+        let settings = runtime::next_settings(&self.file_settings, entries, &current.settings)?;
+        if settings == *current.settings {
+            self.control.set_uploaded_certificates(&super::domains::uploads_by_name(current, entries));
+            return Ok(());
         }
+        let hosts = ManagerHosts::new(Arc::new(settings), Some(current), &self.engines, &self.data)?;
+        let mut config = manager::config(&hosts, &self.data)?;
+        config.web = super::web::config(&hosts.settings, &self.data, self.engines.roles)?;
+        self.control.set_hosts_and_uploads(&config, &super::domains::uploads_by_name(&hosts, entries))?;
+        self.live.set_log_level(&hosts.settings.telemetry.log);
+        *current = hosts;
         Ok(())
     }
 

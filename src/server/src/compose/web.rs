@@ -1,6 +1,7 @@
 //! Derives the web listener's configuration from the server's settings. `vesta serve` has defaults that a cluster's
 //! nodes lack.
 
+use std::collections::HashSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -9,6 +10,7 @@ use vesta_connection_manager::web::{ChatConfig, FilesConfig, S3Config, Storage, 
 use vesta_connection_manager::{AcmeConfig, HostCertificate};
 
 use super::Roles;
+use super::manager_hosts::ManagerHosts;
 use crate::config::{ConfigError, Settings, secrets};
 use crate::program::program;
 
@@ -197,14 +199,14 @@ pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
     Some(HostCertificate { host: public_url_domain(settings)?, certificate, key })
 }
 
-/// The ACME configuration, with the DNS names that need a certificate. `None` if ACME is disabled.
+/// The ACME configuration, without its [names](acme_names). `None` if ACME is disabled.
 pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
     let acme = &settings.acme;
     if !acme.enabled {
         return None;
     }
     Some(AcmeConfig {
-        domain_names: names_without_certificate(settings),
+        domain_names: Vec::new(),
         directory_url: acme.directory.clone(),
         email: acme.email.clone(),
         ca_file: acme.ca.clone(),
@@ -216,17 +218,16 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
 }
 
 /// The DNS names that need a certificate and have none configured.
-fn names_without_certificate(settings: &Settings) -> Vec<String> {
+pub(super) fn acme_names(hosts: &ManagerHosts) -> Vec<String> {
+    let settings = &*hosts.settings;
     let mut names = Vec::new();
     for host in settings.hosts.iter().filter(|host| host.certificate.is_none()) {
         names.push(host.domain.clone());
         // Other servers check the certificates of services and components too.
-        if settings.federation.is_enabled() {
-            let modules = crate::config::load::host_modules_config(&settings.modules, host).unwrap_or_default();
-            names.extend(crate::config::peers::service_domains(&modules, &host.domain));
-            for component in super::peers::components_of(settings, &host.domain) {
-                names.push(component.address.to_string());
-            }
+        if settings.federation.is_enabled()
+            && let Some(derived) = hosts.by_domain.get(&host.domain)
+        {
+            names.extend(derived.federated_subdomains.iter().cloned());
         }
     }
     // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
@@ -234,6 +235,8 @@ fn names_without_certificate(settings: &Settings) -> Vec<String> {
     if has_https_listener && settings.web.certificate.is_none() {
         names.extend(public_url_domain(settings));
     }
+    let configured = HashSet::<_>::from_iter(super::host_certificates(settings).into_iter().map(|files| files.host));
+    names.retain(|name| !configured.contains(name));
     names
 }
 

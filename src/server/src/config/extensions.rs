@@ -21,8 +21,8 @@ pub trait Extension: Send + Sync + 'static {
     /// The type that `[extensions.NAME]` deserializes into. A missing table is read as an empty one.
     type Config: DeserializeOwned;
 
-    /// Builds the module of one virtual host. Called again when run-time settings change, so long-lived state belongs
-    /// in `self`.
+    /// Builds the module of one virtual host. Called again when its run-time settings or the global ones change, so
+    /// long-lived state belongs in `self`.
     fn module(&self, config: Self::Config, host: &Host) -> Arc<dyn Module>;
 
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.

@@ -16,6 +16,8 @@ pub mod document;
 pub(crate) mod extensions;
 pub(crate) mod first_admin;
 pub mod headers;
+mod host_changes;
+mod hosts;
 #[cfg(feature = "importers")]
 mod installation;
 pub(crate) mod key_types;

@@ -3,7 +3,7 @@
 use toml::{Table, Value};
 
 /// The keys that name a file or directory, beside those that end in `_file`.
-const PATH_KEYS: [&str; 16] = [
+const PATH_KEYS: [&str; 18] = [
     "account_pages.logo",
     "acme.ca",
     "cluster.ca",
@@ -16,6 +16,8 @@ const PATH_KEYS: [&str; 16] = [
     "files.s3_ca",
     "hosts.certificate",
     "hosts.key",
+    "hosts.subdomain_certificates.certificate",
+    "hosts.subdomain_certificates.key",
     "smtp.ca",
     "web.certificate",
     "web.chat_directory",

@@ -12,6 +12,7 @@ use vesta_modules::xep0356_privilege::Privileges;
 
 use super::address::{self, IpRange};
 use super::quantity::{Period, Size};
+use super::settings::Host;
 use super::{ConfigError, Settings};
 
 /// The default ports of a route.
@@ -225,18 +226,20 @@ fn validate_federation_limits(federation: &Federation) -> Result<(), ConfigError
     Ok(())
 }
 
-/// The domains of all virtual hosts and of their enabled services. No component can have one of them.
-fn built_in_domains(settings: &Settings) -> Result<BTreeSet<String>, ConfigError> {
-    let mut domains = BTreeSet::new();
-    for host in &settings.hosts {
-        let modules = super::load::host_modules_config(&settings.modules, host)?;
-        domains.insert(host.domain.clone());
-        domains.extend(service_domains(&modules, &host.domain));
+/// Whether the domain is that of a virtual host or of an enabled service. No component can have it then.
+fn is_built_in(domain: &str, hosts: &[Host], common: &vesta_modules::Config) -> Result<bool, ConfigError> {
+    for host in hosts.iter().filter(|host| is_within(domain, &host.domain)) {
+        let modules = super::load::host_modules_config(common, host)?;
+        let mut domains = service_domains(&modules, &host.domain);
+        domains.push(host.domain.clone());
         if modules.upload.enabled {
-            domains.insert(format!("upload.{}", host.domain));
+            domains.push(format!("upload.{}", host.domain));
+        }
+        if domains.iter().any(|it| it == domain) {
+            return Ok(true);
         }
     }
-    Ok(domains)
+    Ok(false)
 }
 
 /// Checks that components have a listener and unique domains, and assigns each to a virtual host.
@@ -247,11 +250,11 @@ fn validate_components(settings: &mut Settings) -> Result<(), ConfigError> {
     if settings.components.listen.is_empty() && settings.components.direct_tls.is_empty() {
         return invalid("components.listen", "components need a listener, such as [\"127.0.0.1:5275\"]".into());
     }
-    let mut used_domains = built_in_domains(settings)?;
-    let Settings { components, hosts, .. } = settings;
+    let mut used_domains = BTreeSet::new();
+    let Settings { components, hosts, modules, .. } = settings;
     for component in &mut components.external {
         let domain = normalize_domain("components.external.domain", &component.domain)?;
-        if !used_domains.insert(domain.clone()) {
+        if is_built_in(&domain, hosts, modules)? || !used_domains.insert(domain.clone()) {
             return invalid(
                 "components.external.domain",
                 format!("{domain} is a virtual host, an enabled service or another component"),

@@ -1,6 +1,7 @@
 //! Merges the configuration file with the hosts and settings that administrators store at run time. The file takes
 //! precedence.
 
+use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
 
 use toml::{Table, Value};
@@ -12,7 +13,7 @@ use vesta_notice::Notice;
 
 use super::authentication::Authentication;
 use super::document::{SchemaNode, schema};
-use super::load::{host_modules_config, invalid_configuration, key_paths, validate};
+use super::load::{host_modules_config, invalid_configuration, key_paths, validate_change};
 use super::normalize::normalize;
 use super::{ConfigError, Settings};
 
@@ -77,7 +78,9 @@ fn may_change_at_run_time(key: &str) -> bool {
 }
 
 pub(super) fn is_runtime_key(key: &str) -> bool {
-    RUNTIME_KEYS.iter().any(|(known, _)| known == key)
+    static NAMES: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| RUNTIME_KEYS.iter().map(|(key, _)| key.as_str()).collect());
+    NAMES.contains(key)
 }
 
 pub(super) fn root_schema() -> SchemaNode<'static> {
@@ -167,9 +170,12 @@ fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
 
 /// The `[[hosts]]` table of `domain` in the configuration file.
 pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
-    let tables = file.explicit.0.get("hosts")?;
-    let index = file.hosts.iter().position(|host| host.domain == domain)?;
-    tables.get(index)?.as_table()
+    host_table_at(file, file.hosts.iter().position(|host| host.domain == domain)?)
+}
+
+/// The `[[hosts]]` table of `file.hosts[index]`.
+pub(super) fn host_table_at(file: &Settings, index: usize) -> Option<&Table> {
+    file.explicit.0.get("hosts")?.get(index)?.as_table()
 }
 
 /// Merges the file with the stored run-time settings in `entries`. Entries with unknown keys are ignored, because a
@@ -178,9 +184,19 @@ pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Tab
 /// # Errors
 /// The result is invalid.
 pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings, Notice> {
+    merge(file, entries, None)
+}
+
+/// Like [`effective_settings`], but checks only the hosts that differ from those of the valid configuration `current`.
+pub(crate) fn next_settings(file: &Settings, entries: &[Entry], current: &Settings) -> Result<Settings, Notice> {
+    merge(file, entries, Some(current))
+}
+
+fn merge(file: &Settings, entries: &[Entry], valid: Option<&Settings>) -> Result<Settings, Notice> {
+    let stored = StoredValues::new(entries);
     let mut table = file.explicit.0.clone();
-    table.insert("hosts".into(), Value::Array(effective_hosts(file, entries)));
-    for entry in entries_of_scope(entries, GLOBAL_SCOPE) {
+    table.insert("hosts".into(), Value::Array(effective_hosts(file, entries, &stored)));
+    for entry in stored.of_scope(GLOBAL_SCOPE) {
         let means_default = entry.value.trim().is_empty() && OPTIONAL_GLOBAL_KEYS.contains(&entry.key.as_str());
         if !means_default {
             set_if_missing(&mut table, &entry.key, &entry.value);
@@ -195,35 +211,48 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     let filter = EnvFilter::builder().parse(&settings.telemetry.log);
     filter.map_err(|error| ConfigError::Invalid { key: "telemetry.log", reason: error.to_string() })?;
     let suspended_hosts = entries.iter().filter(|it| it.suspends_host()).map(|it| it.scope.clone()).collect();
-    Ok(validate(Settings { explicit: file.explicit.clone(), suspended_hosts, ..settings })?)
+    Ok(validate_change(Settings { explicit: file.explicit.clone(), suspended_hosts, ..settings }, valid)?)
 }
 
-/// The stored values of known run-time keys in one scope.
-fn entries_of_scope<'a>(entries: &'a [Entry], scope: &str) -> Vec<&'a Entry> {
-    entries.iter().filter(|entry| entry.scope == scope && is_runtime_key(&entry.key)).collect()
+/// The stored values of the known run-time keys, by scope.
+struct StoredValues<'a>(HashMap<&'a str, Vec<&'a Entry>>);
+
+impl<'a> StoredValues<'a> {
+    fn new(entries: &'a [Entry]) -> Self {
+        let mut by_scope = HashMap::<_, Vec<_>>::new();
+        for entry in entries.iter().filter(|entry| is_runtime_key(&entry.key)) {
+            by_scope.entry(entry.scope.as_str()).or_default().push(entry);
+        }
+        Self(by_scope)
+    }
+
+    fn of_scope(&self, scope: &str) -> &[&'a Entry] {
+        self.0.get(scope).map_or(&[], Vec::as_slice)
+    }
 }
 
 /// The tables of the file's hosts, followed by those of the hosts that were added at run time.
-fn effective_hosts(file: &Settings, entries: &[Entry]) -> Vec<Value> {
-    let mut hosts = Vec::from_iter(file.hosts.iter().map(|host| effective_host(file, entries, &host.domain)));
+fn effective_hosts(file: &Settings, entries: &[Entry], stored: &StoredValues) -> Vec<Value> {
+    let mut hosts = Vec::new();
+    for (index, host) in file.hosts.iter().enumerate() {
+        let table = host_table_at(file, index).cloned().unwrap_or_default();
+        hosts.push(effective_host(file, stored, &host.domain, table));
+    }
+    let file_hosts = file.hosts_by_domain();
     for entry in entries.iter().filter(|entry| entry.key == HOST_KEY) {
-        let is_in_file = file.hosts.iter().any(|host| host.domain == entry.scope);
-        if !is_in_file {
-            hosts.push(effective_host(file, entries, &entry.scope));
+        if !file_hosts.contains_key(entry.scope.as_str()) {
+            hosts.push(effective_host(file, stored, &entry.scope, Table::new()));
         }
     }
     hosts
 }
 
-/// One host's table from the file, with its stored values for the keys that the file does not set.
-fn effective_host(file: &Settings, entries: &[Entry], domain: &str) -> Value {
-    let mut table = host_table(file, domain).cloned().unwrap_or_default();
+/// One host's `table` from the file, with its stored values for the keys that the file does not set.
+fn effective_host(file: &Settings, stored: &StoredValues, domain: &str, mut table: Table) -> Value {
     table.insert("domain".into(), domain.into());
-    let own = entries_of_scope(entries, domain);
     // A global LDAP setting overrides the host's preset, even if it equals the default.
-    let mut inherited = entries_of_scope(entries, GLOBAL_SCOPE);
-    inherited.retain(|entry| entry.key.starts_with("authentication.ldap."));
-    for entry in own.into_iter().chain(inherited) {
+    let inherited = stored.of_scope(GLOBAL_SCOPE).iter().filter(|entry| entry.key.starts_with("authentication.ldap."));
+    for entry in stored.of_scope(domain).iter().chain(inherited) {
         if is_per_host(&entry.key) && !file.explicit.sets(&entry.key) {
             set_if_missing(&mut table, &entry.key, &entry.value);
         }

@@ -20,7 +20,7 @@ use memchr::memchr;
 pub use escaping::{escape_local, unescape_local};
 #[cfg(feature = "sasl")]
 pub(crate) use prepare::is_cheap_to_prepare;
-pub use prepare::{prepare_domain, prepare_local, prepare_resource};
+pub use prepare::{domain_and_parents, prepare_domain, prepare_local, prepare_resource};
 
 /// The longest part allowed, in bytes after preparation (RFC 7622 §3.2–3.4).
 pub const PART_BYTES_MAX: usize = 1023;

@@ -41,6 +41,11 @@ pub fn prepare_local(text: &str) -> Result<Cow<'_, str>, JidError> {
     apply_until_stable(text, Part::Local, enforce_username)
 }
 
+/// A domain, followed by its parent domains from the nearest to the top level.
+pub fn domain_and_parents(domain: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(domain), |domain| domain.split_once('.').map(|(_label, parent)| parent))
+}
+
 /// Prepares a domainpart: an IP literal, or labels in their Unicode form (RFC 7622 §3.2). A trailing dot is removed.
 ///
 /// # Errors

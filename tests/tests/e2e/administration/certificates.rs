@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
 
 use super::{ApiClient, console_url, server_options};
-use crate::fixtures::wait_until;
+use crate::fixtures::{wait_until, write_file};
 
 const HOST: &str = "new.example";
 const UPLOAD: &str = "PUT /certificates/new.example";
@@ -76,7 +76,7 @@ async fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
     }
     for &address in &listeners {
         ca.wait_until_verifies(address, true).await;
-        assert!(!ca.verifies(address, "eu.new.example").await, "the wildcard took over another host");
+        assert!(ca.verifies(address, "eu.new.example").await, "a subdomain uses the wildcard");
     }
     cluster.endpoints.run_ctl_with_retry(&["certificate", "remove", HOST], "").await;
     for address in listeners {
@@ -119,4 +119,117 @@ async fn unusable_or_oversized_certificate_is_refused_and_the_upload_survives_a_
     server.restart().await;
     ca.wait_until_verifies(server.endpoints.direct_tls_addresses[0], true).await;
     assert!(!server.process.read_log().contains(secret));
+}
+
+/// Whether a handshake with these arguments of `openssl s_client` shows the certificate of this upload.
+async fn shows(address: SocketAddr, arguments: &str, upload: &Value) -> bool {
+    let output = tokio::process::Command::new("openssl")
+        .args(["s_client", "-connect", &address.to_string()])
+        .args(arguments.split(' '))
+        .stdin(std::process::Stdio::null())
+        .output();
+    let output = output.await.expect("openssl runs");
+    let certificate = upload["certificate"].as_str().expect("a certificate");
+    String::from_utf8_lossy(&output.stdout).contains(certificate.trim())
+}
+
+#[tokio::test]
+async fn each_name_gets_its_own_certificate_or_that_of_its_parent() {
+    let server = SingleServer::start_with(&server_options("")).await;
+    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    let ca = Ca::new();
+    let wildcard = ca.issue("new.example *.new.example", 2020..2200);
+    let own = ca.issue("own.new.example", 2020..2200);
+    let rooms = ca.issue("rooms.new.example", 2020..2200);
+    api.request_ok("POST /domains", json!({ "name": HOST })).await;
+    api.request_ok(UPLOAD, wildcard.clone()).await;
+    for host in ["eu.new.example", "own.new.example", "deep.eu.new.example"] {
+        api.request_ok("POST /domains", json!({ "name": host })).await;
+    }
+    api.request_ok("PUT /certificates/own.new.example", own.clone()).await;
+    api.request_ok("PUT /certificates/rooms.new.example", rooms.clone()).await;
+
+    let direct_tls = server.endpoints.direct_tls_addresses[0];
+    for (name, expected) in [
+        ("new.example", &wildcard),
+        ("XMPP.new.example", &wildcard),
+        ("eu.new.example", &wildcard),
+        ("xmpp.eu.new.example", &wildcard),
+        ("own.new.example", &own),
+        ("xmpp.own.new.example", &own),
+        ("rooms.new.example", &rooms),
+        ("pubsub.new.example", &wildcard),
+    ] {
+        assert!(shows(direct_tls, &format!("-servername {name}"), expected).await, "{name}");
+    }
+    assert!(!shows(direct_tls, "-servername deep.eu.new.example", &wildcard).await, "a wildcard covers one label");
+    let starttls = server.endpoints.starttls_addresses[0];
+    assert!(shows(starttls, "-noservername -starttls xmpp -xmpphost own.new.example", &own).await);
+    assert_eq!(api.get("/certificates/eu.new.example").await["inherited_from"], HOST);
+
+    // The administrator of the parent may change its services' certificates, but not what another domain uses.
+    let parent = ApiClient::new(&server.process, &server.endpoints, "administrator --domain new.example").await;
+    assert_eq!(parent.request(UPLOAD, ca.issue(HOST, 2020..2200)).await.0, 403);
+    assert_eq!(parent.request("DELETE /certificates/new.example", Value::Null).await.0, 403);
+    assert_eq!(parent.request("PUT /certificates/own.new.example", own.clone()).await.0, 403);
+    parent.request_ok("DELETE /certificates/rooms.new.example", Value::Null).await;
+    assert!(shows(direct_tls, "-servername rooms.new.example", &wildcard).await);
+    let stranger = ca.issue("rooms.unknown.example", 2020..2200);
+    assert_eq!(api.request("PUT /certificates/rooms.unknown.example", stranger).await.0, 404);
+
+    api.request_ok("DELETE /certificates/new.example", Value::Null).await;
+    assert_eq!(api.get("/certificates/eu.new.example").await["source"], "generated");
+    assert_eq!(parent.request(UPLOAD, wildcard).await.0, 403);
+}
+
+#[tokio::test]
+async fn certificate_of_a_service_is_deleted_with_its_domain() {
+    let server = SingleServer::start_with(&server_options("")).await;
+    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    api.request_ok("POST /domains", json!({ "name": HOST })).await;
+    let rooms = Ca::new().issue("rooms.new.example", 2020..2200);
+    api.request_ok("PUT /certificates/rooms.new.example", rooms).await;
+    api.request_ok("DELETE /domains/new.example", Value::Null).await;
+    api.request_ok("POST /domains", json!({ "name": HOST })).await;
+    assert_eq!(api.request("DELETE /certificates/rooms.new.example", Value::Null).await.0, 404);
+}
+
+#[tokio::test]
+async fn configured_files_serve_a_service_and_the_hosts_under_a_wildcard() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let ca = Ca::new();
+    let wildcard = ca.issue("new.example *.new.example", 2020..2200);
+    let rooms = ca.issue("rooms.new.example", 2020..2200);
+    let keys = |name: &str, upload: &Value| {
+        let write =
+            |part: &str| write_file(directory.path(), &format!("{name}.{part}"), upload[part].as_str().unwrap());
+        format!("certificate = '{}'\nkey = '{}'", write("certificate"), write("private_key"))
+    };
+    let config = format!(
+        "console.http = '127.0.0.1:0'
+        [[hosts]]
+        domain = '{DOMAIN}'
+        [[hosts]]
+        domain = 'eu.new.example'
+        [[hosts]]
+        domain = 'new.example'
+        {}
+        [[hosts.subdomain_certificates]]
+        domain = 'Rooms.new.example'
+        {}",
+        keys("wildcard", &wildcard),
+        keys("rooms", &rooms),
+    );
+    let server = SingleServer::start_with(&Options::with_overrides(&config)).await;
+    let direct_tls = server.endpoints.direct_tls_addresses[0];
+    assert!(shows(direct_tls, "-servername rooms.new.example", &rooms).await);
+    assert!(shows(direct_tls, "-servername eu.new.example", &wildcard).await);
+
+    let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+    wait_until("the report", async || api.request("GET /certificates/eu.new.example", Value::Null).await.0 == 200)
+        .await;
+    assert_eq!(api.request("PUT /certificates/rooms.new.example", rooms).await.0, 409);
+    let own = ca.issue("eu.new.example", 2020..2200);
+    api.request_ok("PUT /certificates/eu.new.example", own.clone()).await;
+    assert!(shows(direct_tls, "-servername eu.new.example", &own).await);
 }

@@ -1,16 +1,17 @@
-//! Commands that show, upload, remove and order the certificates of the virtual hosts.
+//! Commands that show, upload, remove and order the certificates of the virtual hosts and of their subdomains.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::is_within;
 use vesta_xmpp::payload::date_time::DateTime;
 
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
-use crate::error::Result;
-use crate::services::domains::certificate_status::{AcmeState, Certificate, EXPIRY_WARNING_MS};
+use crate::error::{Error, Result, no_domain};
+use crate::services::domains::certificate_status::{AcmeState, Certificate, EXPIRY_WARNING_MS, covers};
 use crate::services::domains::upload::{self, Upload};
 use crate::state::certificates::{CertificateSource, UPLOAD_KEY};
 use crate::state::deployment::ascii_name;
@@ -89,7 +90,8 @@ async fn list_certificates(
         call.require_host(domain.as_str())?;
     }
     let host = domain.map(|domain| domain.to_string());
-    let certificates = call.certificates().into_values().filter(|it| host.is_none() || call.host_of(&it.name) == host);
+    let is_selected = |name: &str| host.is_none() || call.nearest_host(name) == host;
+    let certificates = call.certificates().into_values().filter(|it| is_selected(&it.name));
     listing.searched_page(certificates, |it| it.name.clone())
 }
 
@@ -102,7 +104,7 @@ async fn get_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<
 // The files are plain strings, because the error for an invalid `File` quotes the value.
 #[derive(Deserialize, JsonSchema)]
 struct NewCertificate {
-    /// The domain.
+    /// The domain, or one of its subdomains such as `rooms.example.com`.
     domain: Domain,
     /// A PEM or DER file with the certificate, and optionally its chain and key, in base64.
     #[schemars(with = "File")]
@@ -122,8 +124,9 @@ async fn upload_certificate(
     let host = domain.as_str();
     check_may_change(&call, host)?;
     // A cluster's routers need not have the managers' `hosts.certificate`, so the managers' reports count too.
-    let has_certificate_file = call.deployment(host)?.has_certificate_file
-        || call.certificates().get(host).is_some_and(|it| it.source == CertificateSource::File);
+    let is_own_file = |it: &Certificate| it.source == CertificateSource::File && it.inherited_from.is_none();
+    let has_certificate_file = call.deployment(host).is_ok_and(|it| it.has_certificate_file)
+        || call.certificates().get(host).is_some_and(is_own_file);
     if has_certificate_file {
         return Err(failure!(
             Conflict,
@@ -132,8 +135,9 @@ async fn upload_certificate(
             domain
         ));
     }
-    let Upload { pem, unused_count } =
+    let Upload { pem, names, unused_count } =
         upload::prepare(host, &[("certificate", Some(certificate)), ("private_key", private_key), ("chain", chain)])?;
+    check_not_inherited(&call, host, &names)?;
     check_room_for_upload(&call, host, pem.len()).await?;
     call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
     let is_confirmed = wait_for_managers(&call).await;
@@ -179,6 +183,7 @@ async fn remove_certificate(call: Call, OneDomain { domain }: OneDomain) -> Resu
             domain
         ));
     }
+    check_not_inherited(&call, host, &[])?;
     call.put_entry(host, UPLOAD_KEY, None).await?;
     wait_for_managers(&call).await;
     done!("certificate-removed", "The uploaded certificate of {domain} is removed.", domain)
@@ -207,20 +212,43 @@ async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done>
 /// default for unknown names, and the web listener and the console may have their names within a host's domain.
 fn check_may_change(call: &Call, host: &str) -> Result<()> {
     let console_name = url::Url::parse(&call.config.console_url).ok().and_then(|url| url.domain().map(str::to_owned));
-    let mut shared_names = call.deployment(host)?.web_name.into_iter().chain(console_name);
+    let owner = call.nearest_host(host).ok_or_else(|| no_domain(host))?;
+    let mut shared_names = call.deployment(&owner)?.web_name.into_iter().chain(console_name);
     let suffix = format!(".{}", ascii_name(host));
     let is_shared =
         host == call.config.default_domain || shared_names.any(|name| format!(".{name}").ends_with(&suffix));
     let is_domain_administrator = call.caller.grant.domain.is_some();
     if is_shared && is_domain_administrator && call.hosts().len() > 1 {
-        return Err(failure!(
-            Forbidden,
-            "certificate-shared",
-            "other domains depend on the certificate of {domain}; ask an administrator of all domains",
-            domain = host
-        ));
+        return Err(shared_certificate(host));
     }
     Ok(())
+}
+
+/// Refuses a domain's own administrator if another host uses the certificate of `name`, or would use a new one with the
+/// DNS names `new_names`.
+fn check_not_inherited(call: &Call, name: &str, new_names: &[String]) -> Result<()> {
+    if call.caller.grant.domain.is_none() {
+        return Ok(());
+    }
+    let certificates = call.certificates();
+    for host in call.hosts().iter().filter(|host| *host != name && is_within(host, name)) {
+        let current = certificates.get(host);
+        let inherited_from = current.and_then(|it| it.inherited_from.as_deref());
+        let has_own = inherited_from.is_none() && current.is_some_and(|it| it.source != CertificateSource::Generated);
+        if inherited_from == Some(name) || (!has_own && covers(new_names, host)) {
+            return Err(shared_certificate(name));
+        }
+    }
+    Ok(())
+}
+
+fn shared_certificate(domain: &str) -> Error {
+    failure!(
+        Forbidden,
+        "certificate-shared",
+        "other domains depend on the certificate of {domain}; ask an administrator of all domains",
+        domain
+    )
 }
 
 /// Returns whether all connection managers have confirmed the current settings in time. A confirmation takes two report

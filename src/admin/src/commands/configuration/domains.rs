@@ -1,5 +1,7 @@
 //! Commands that manage virtual hosts and run-time settings.
 
+use std::collections::HashSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
@@ -60,21 +62,23 @@ impl Host {
     }
 }
 
-async fn host_rows(call: &Call) -> Result<Vec<Host>> {
+async fn host_rows(call: &Call, names: Vec<String>) -> Result<Vec<Host>> {
     let entries = call.load_setting_entries().await?;
+    let added = HashSet::<_>::from_iter(entries.iter().filter(|it| it.key == HOST_KEY).map(|it| &it.scope));
     let host = |name: String| {
-        let is_added = entries.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name);
-        Host::new(call, name, if is_added { Source::Database } else { Source::File })
+        let source = if added.contains(&name) { Source::Database } else { Source::File };
+        Host::new(call, name, source)
     };
-    Ok(call.hosts().into_iter().map(host).collect())
+    Ok(names.into_iter().map(host).collect())
 }
 
 async fn list_hosts(call: Call, listing: Listing) -> Result<Page<Host>> {
-    listing.searched_page(host_rows(&call).await?, |host| host.name.clone())
+    listing.searched_page(host_rows(&call, call.hosts()).await?, |host| host.name.clone())
 }
 
 async fn get_host(call: Call, OneHost { name }: OneHost) -> Result<Host> {
-    host_rows(&call).await?.into_iter().find(|host| host.name == name.as_str()).ok_or_else(|| no_domain(&name))
+    call.require_host(name.as_str())?;
+    host_rows(&call, vec![name.to_string()]).await?.pop().ok_or_else(|| no_domain(&name))
 }
 
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
@@ -112,6 +116,10 @@ async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Sa
         deletion::delete_records(&call, name.as_str()).await?;
     }
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
+    // The next command may add an account, whose shard another router leads.
+    if !call.router.config.is_single_node() {
+        call.refresh_settings_everywhere().await;
+    }
     let host = Host::new(&call, name.to_string(), Source::Database);
     Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
 }

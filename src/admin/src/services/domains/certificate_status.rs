@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use vesta_notice::Notice;
+use vesta_xmpp::jid::domain_and_parents;
 
 use crate::state::Admin;
 use crate::state::certificates::{CertificateReport, CertificateSource};
+use crate::state::deployment::ascii_name;
 use crate::state::nodes::Nodes;
 use crate::types::{DAY_MS, Time, now};
 
@@ -36,11 +38,14 @@ pub(crate) enum AcmeState {
 }
 
 /// The certificate of one name. If the connection managers have different ones, this is the worst.
-#[derive(Serialize, JsonSchema)]
+#[derive(Clone, Serialize, JsonSchema)]
 pub(crate) struct Certificate {
     pub(crate) name: String,
     pub(crate) status: Status,
     pub(crate) source: CertificateSource,
+    /// The domain whose certificate this one uses, because a wildcard or another of its names covers it.
+    #[schemars(extend("x-column" = false))]
+    pub(crate) inherited_from: Option<String>,
     pub(crate) issuer: String,
     /// Omitted for a generated certificate, which never expires.
     pub(crate) expires: Option<Time>,
@@ -94,8 +99,45 @@ impl Admin {
                 by_name.entry(certificate.name.clone()).or_default().push((manager.clone(), certificate));
             }
         }
-        by_name.into_iter().filter_map(|(name, reports)| Some((name, merge(&self.nodes, &reports, now())?))).collect()
+        let merged =
+            by_name.into_iter().filter_map(|(name, reports)| Some((name, merge(&self.nodes, &reports, now())?)));
+        let mut certificates = BTreeMap::from_iter(merged);
+        // The managers report a certificate only for its own name, however many hosts inherit it.
+        let mut inherited = Vec::new();
+        for host in self.hosts().into_iter().filter(|host| !certificates.contains_key(host)) {
+            let parents = domain_and_parents(&host).skip(1).chain([self.config.default_domain.as_str()]);
+            let found = parents.filter_map(|parent| certificates.get(parent)).find(|it| covers(&it.names, &host));
+            inherited.extend(found.map(|certificate| (host.clone(), certificate.inherited_by(&host))));
+        }
+        certificates.extend(inherited);
+        certificates
     }
+}
+
+impl Certificate {
+    fn inherited_by(&self, host: &str) -> Self {
+        Self {
+            name: host.to_owned(),
+            inherited_from: Some(self.name.clone()),
+            acme: AcmeState::Off,
+            acme_renewal: None,
+            acme_failed_at: None,
+            acme_error: None,
+            acme_next_attempt: None,
+            acme_rate_limited_until: None,
+            ..self.clone()
+        }
+    }
+}
+
+/// Whether one of a certificate's DNS names matches the domain. A wildcard stands for one label (RFC 9525 §6.3).
+pub(crate) fn covers(names: &[String], domain: &str) -> bool {
+    let domain = ascii_name(domain);
+    let parent = domain.split_once('.').map(|(_label, parent)| parent);
+    names.iter().any(|name| match name.strip_prefix("*.") {
+        Some(wildcard_parent) => Some(wildcard_parent) == parent,
+        None => *name == domain,
+    })
 }
 
 /// Merges the managers' reports on one name. The certificate is the worst one, and the ACME failure is the latest one.
@@ -126,6 +168,7 @@ fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Op
         name: worst.name.clone(),
         status: worst.status(now),
         source: worst.source,
+        inherited_from: None,
         issuer: worst.issuer.clone(),
         expires: shows_expiry.then_some(Time(worst.validity.end)),
         names: worst.names.clone(),

@@ -24,6 +24,8 @@ const SHOWN_NAMES_MAX: usize = 5;
 pub(crate) struct Upload {
     /// The chain, leaf first, and then the private key.
     pub(crate) pem: String,
+    /// The certificate's DNS names, in lower case.
+    pub(crate) names: Vec<String>,
     /// The number of certificates in the files that are not part of the chain.
     pub(crate) unused_count: usize,
 }
@@ -64,13 +66,23 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     let leaf = candidates.remove(leaf_position);
     check_name(&leaf, domain).map_err(|error| error.at("certificate"))?;
     check_usable(&leaf.x509).map_err(|error| error.at("certificate"))?;
+    let names = dns_names(&leaf.x509);
     let mut pem = take_chain_as_pem(leaf, &mut candidates);
     pem += &encode_key(key);
     if pem.len() > PEM_BYTES_MAX {
         return Err(invalid!("certificate-too-large", "the certificate with its chain and key must be at most 32 KiB")
             .at("certificate"));
     }
-    Ok(Upload { pem, unused_count: candidates.len() })
+    Ok(Upload { pem, names, unused_count: candidates.len() })
+}
+
+fn dns_names(leaf: &X509Certificate<'_>) -> Vec<String> {
+    let Ok(Some(extension)) = leaf.subject_alternative_name() else { return Vec::new() };
+    let names = extension.value.general_names.iter().filter_map(|name| match name {
+        GeneralName::DNSName(name) => Some(name.to_ascii_lowercase()),
+        _ => None,
+    });
+    names.collect()
 }
 
 fn only_key<'a>(keys: &'a [PrivateKeyDer<'static>]) -> Result<&'a PrivateKeyDer<'static>> {

@@ -496,7 +496,8 @@ impl Negotiation {
     /// Completes the handshake after the ClientHello, and makes the TLS stream the connection's transport.
     async fn accept_tls(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, AbortReason> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
-        let accepted = tls::accept(&self.shared.certificates, hello, client_ca.is_some());
+        let addressed_host = self.state_machine.host().map(|host| host.as_str());
+        let accepted = tls::accept(&self.shared.certificates, hello, addressed_host, client_ca.is_some());
         let (stream, bindings) = with_handshake_timeout(&self.shared, accepted).await.map_err(handshake_failure)?;
         self.shared.metrics.record_handshake(ResultLabel::Success);
         let (_, tls_session) = stream.get_ref();
@@ -512,17 +513,13 @@ impl Negotiation {
     /// host is the one in the stream header after STARTTLS, or else the one in the SNI `server_name`, or else the
     /// first.
     fn client_ca(&self, server_name: Option<&str>) -> Option<(String, ClientCa)> {
-        let is_addressed = |host: &str| match (self.state_machine.host(), server_name) {
-            (Some(addressed), _) => addressed.as_str() == host,
-            (None, Some(name)) => tls::names::server_name(host).eq_ignore_ascii_case(name),
-            (None, None) => self.shared.feature_offer().hosts.first().is_some_and(|first| first == host),
+        let host = match (self.state_machine.host(), server_name) {
+            (Some(addressed), _) => addressed.to_string(),
+            (None, Some(name)) => self.shared.host_names.load().nearest_to_server_name(name)?.clone(),
+            (None, None) => self.shared.feature_offer().hosts.first()?.clone(),
         };
-        self.shared
-            .client_cas
-            .load()
-            .iter()
-            .find(|(host, _)| is_addressed(host))
-            .map(|(host, ca)| (host.clone(), ca.clone()))
+        let ca = self.shared.client_cas.load().get(&host)?.clone();
+        Some((host, ca))
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Respons
 /// The virtual host that a percent-encoded path segment names, if this server has that host.
 fn virtual_host(web: &WebServer, segment: &str) -> Option<BareJid> {
     let host = BareJid::parse(&percent_encoding::percent_decode_str(segment).decode_utf8_lossy()).ok()?;
-    let is_served = web.shared.feature_offer().hosts.iter().any(|known| known == host.as_str());
+    let is_served = web.shared.host_names.load().contains(host.as_str());
     is_served.then_some(host)
 }
 

@@ -13,7 +13,7 @@ use crate::data::store::StoreError;
 /// Loads what [`evaluate`] needs for a stanza. Returns `false` if that has failed and the stanza was bounced.
 pub(super) async fn prepare(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Boxed, because loading is rare and would otherwise enlarge the future of every event.
-    if !context.account.has_current_rules(context.deployment.filter_count) {
+    if !context.account.has_current_rules(context.hooks.filter_count()) {
         let may_continue = Box::pin(load_or_bounce(context, stanza)).await;
         if !may_continue {
             return false;
@@ -38,12 +38,11 @@ pub(super) fn evaluate(context: &Context<'_>, direction: Direction, stanza: &Env
 
 /// Whether an account's rules are cached, and allow an inbound stanza for all of its sessions.
 pub(crate) fn cached_rules_allow(deployment: &Deployment, account: Option<&Account>, stanza: &Envelope) -> bool {
-    let filter_count = deployment.filter_count;
-    if filter_count == 0 {
+    if !deployment.has_filters {
         return true;
     }
     // Without current rules in the cache, only the account's event can decide.
-    account.is_some_and(|account| account.has_current_rules(filter_count) && all_rules_allow(account, stanza))
+    account.is_some_and(|account| deployment.has_current_rules(account) && all_rules_allow(account, stanza))
 }
 
 /// Whether the account's general rules allow an inbound stanza, and so do those of each resource that has its own.
@@ -115,7 +114,7 @@ async fn load_or_bounce(context: &mut Context<'_>, stanza: &Envelope) -> bool {
 
 /// Loads the rules unless they are cached or the database is unavailable.
 pub(crate) async fn try_load(context: &mut Context<'_>) {
-    if context.account.has_current_rules(context.deployment.filter_count) || context.ports.store().is_away() {
+    if context.account.has_current_rules(context.hooks.filter_count()) || context.ports.store().is_away() {
         return;
     }
     if let Err(error) = load(context).await {
@@ -144,7 +143,7 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     for watcher in &context.hooks.watchers {
         is_watched |= watcher.watches(context).await?;
     }
-    context.account.filter_count_at_load = context.deployment.filter_count;
+    context.account.filter_count_at_load = context.hooks.filter_count();
     context.account.has_message_watcher = is_watched;
     context.account.filter_rules = Some(rules);
     Ok(())

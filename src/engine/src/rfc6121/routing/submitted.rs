@@ -17,7 +17,7 @@ impl Context<'_> {
     /// # Errors
     /// A filter or a module refuses the message.
     pub async fn check_outbound(&mut self, message: Envelope) -> Result<Option<OutboundMessage>, StanzaError> {
-        if !self.account.has_current_rules(self.deployment.filter_count) {
+        if !self.account.has_current_rules(self.hooks.filter_count()) {
             filter::load(self).await?;
         }
         let mut message = Arc::new(message);

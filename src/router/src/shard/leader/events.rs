@@ -104,6 +104,11 @@ impl ShardLeader {
         self.queues.clear_cache();
     }
 
+    /// See [`Router::clear_caches_of_domains`](crate::Router::clear_caches_of_domains).
+    pub fn clear_cache_of_domains(&self, domains: &std::collections::BTreeSet<String>) {
+        self.queues.clear_cache_where(|account| domains.contains(account.domain()));
+    }
+
     /// See [`Router::clear_cache_of`](crate::Router::clear_cache_of).
     pub fn clear_cache_of(&self, account: &BareJid) {
         self.queues.clear_cache_of(account);

@@ -76,6 +76,12 @@ impl OfflineAccountCache {
         self.total_bytes
     }
 
+    /// Takes the selected accounts out of the cache.
+    pub(super) fn take_where(&mut self, is_selected: impl Fn(&BareJid) -> bool) -> Vec<Account> {
+        let selected = Vec::from_iter(self.accounts.keys().filter(|jid| is_selected(jid)).cloned());
+        selected.iter().filter_map(|jid| self.take(jid.as_str())).map(|account| *account).collect()
+    }
+
     /// Empties the cache, and returns its contents.
     pub(super) fn take_all(&mut self) -> Self {
         std::mem::replace(self, Self { bytes_max: self.bytes_max, ..Self::default() })

@@ -235,6 +235,17 @@ impl AccountQueues {
         drop(cached);
     }
 
+    /// Like [`AccountQueues::clear_cache`], for the selected accounts.
+    pub fn clear_cache_where(&self, is_selected: impl Fn(&BareJid) -> bool) {
+        let mut inner = self.inner.lock();
+        for (account, queue) in &mut inner.queues_by_account {
+            queue.is_stale |= is_selected(account);
+        }
+        let cached = inner.offline_cache.take_where(is_selected);
+        drop(inner);
+        drop(cached);
+    }
+
     /// Like [`AccountQueues::clear_cache`], for one account.
     pub fn clear_cache_of(&self, account: &BareJid) {
         let mut inner = self.inner.lock();

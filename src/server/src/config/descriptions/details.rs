@@ -10,7 +10,7 @@ use super::keys::{KEYS, Key};
 use super::topics::Place;
 use crate::config::authentication::Authentication;
 use crate::config::load::host_modules_config;
-use crate::config::runtime::{contains_path, effective_settings, host_table, is_per_host};
+use crate::config::runtime::{contains_path, effective_settings, host_table_at, is_per_host};
 use crate::config::{ConfigError, Settings};
 
 /// Describes every key. Each value is read from its own source, so that invalid `entries` can be seen and repaired.
@@ -29,8 +29,8 @@ pub(crate) fn details(
         stored.entry(&entry.key).or_default().insert(&entry.scope, &entry.value);
     }
     let mut host_tables = BTreeMap::new();
-    for host in &file.hosts {
-        if let Some(table) = host_table(file, &host.domain) {
+    for (index, host) in file.hosts.iter().enumerate() {
+        if let Some(table) = host_table_at(file, index) {
             host_tables.insert(host.domain.as_str(), table);
         }
     }
@@ -138,7 +138,9 @@ fn file_values(file: &Settings, domain: Option<&str>) -> Result<serde_json::Valu
 
 /// The LDAP settings with their preset's values. `None` if `entries` are invalid.
 fn effective_ldap(file: &Settings, entries: &[Entry], domain: Option<&str>) -> Option<vesta_identity::ldap::Config> {
-    let mut settings = effective_settings(file, entries).ok()?;
+    let is_relevant = |entry: &&Entry| entry.scope == GLOBAL_SCOPE || Some(entry.scope.as_str()) == domain;
+    let entries = Vec::from_iter(entries.iter().filter(is_relevant).cloned());
+    let mut settings = effective_settings(file, &entries).ok()?;
     if let Some(host) = settings.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
         return Some(Authentication::for_host(&settings, host).ok()?.ldap);
     }

@@ -36,6 +36,7 @@ use super::stored_data;
 use crate::error::Result;
 use crate::services::routers::requests::Request;
 use crate::state::Admin;
+use crate::state::certificates::UPLOAD_KEY;
 use crate::state::settings::{DELETING_KEY, Entry, HOST_KEY};
 use crate::types::now;
 
@@ -147,12 +148,22 @@ async fn finish(admin: &Admin, host: &str, domains: &BTreeSet<String>) -> Result
     for domain in domains {
         delete_records(admin, domain).await?;
     }
+    delete_subdomain_certificates(admin, host).await?;
     admin.store.remove_host(host).await?;
     admin.refresh_settings().await?;
     tracing::info!(host, "deleted a domain with its data");
     let is_purged_from_disk = admin.store.purge_deleted().await?;
     if !is_purged_from_disk {
         tracing::warn!(host, "SQLite's write-ahead log is in use, and has the domain's data until it is overwritten");
+    }
+    Ok(())
+}
+
+async fn delete_subdomain_certificates(admin: &Admin, host: &str) -> Result<()> {
+    for entry in admin.load_setting_entries().await?.iter().filter(|entry| entry.key == UPLOAD_KEY) {
+        if entry.scope != host && admin.nearest_host(&entry.scope).as_deref() == Some(host) {
+            admin.store.put_setting(&entry.scope, UPLOAD_KEY, None, now()).await?;
+        }
     }
     Ok(())
 }
@@ -168,6 +179,10 @@ pub(crate) async fn complete_unfinished(admin: Arc<Admin>) {
     let schedule = Schedule::new("domain-deletion");
     loop {
         let trigger = schedule.wait(CHECK_INTERVAL).await;
+        // A host that is being deleted is also suspended.
+        if admin.router.engine().suspended_hosts().is_empty() {
+            continue;
+        }
         let (_, entries) = admin.settings.get().unwrap_or_default();
         for entry in entries.iter().filter(|entry| is_due(&admin, entry, trigger)) {
             if let Err(error) = advance(&admin, &entry.scope).await {

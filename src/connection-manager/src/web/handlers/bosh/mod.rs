@@ -218,7 +218,7 @@ async fn create_session(web: &Arc<WebServer>, client: IpAddr, body: Body) -> Opt
     let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.to_response()) };
     let to = vesta_xmpp::jid::prepare_domain(to).ok();
     let domain = to.as_deref();
-    if !shared.feature_offer().hosts.iter().any(|host| Some(host.as_str()) == domain) {
+    if !domain.is_some_and(|domain| shared.host_names.load().contains(domain)) {
         // An XMPP stream logs this failure too. Here it is a warning, which is rate limited, because one HTTP
         // connection can repeat the request.
         tracing::warn!(address = %client, domain, reason = "BOSH error host-unknown", "login failed");
