@@ -111,7 +111,7 @@ impl SqlStore {
     /// like the message store of a removed account, which is then pruned. Each new row advances the sequence with
     /// `nextval`, because `setval` would need more rights.
     ///
-    /// Reused numbers can be far apart, so this adds at most 100,000. A new store's number is also checked on its worker.
+    /// Reused numbers can be far apart, so this adds at most 100,000. Each new number is also checked on its worker.
     async fn retire_lost_owner_numbers(&self) -> Result<(), StoreError> {
         let sql = "SELECT CAST(COALESCE(MAX(owner), 0) AS BIGINT) AS last FROM log_entries";
         let rows = self.reader.fetch_archive_rows(sql, &[]).await?;

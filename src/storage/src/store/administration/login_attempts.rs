@@ -1,7 +1,8 @@
 //! The part of the login history that a large site on PostgreSQL appends to the table `login_attempts`.
 //!
 //! After a checkpoint, PostgreSQL logs the whole page at its first change. An update of `login_history` changes pages
-//! that belong to one account, and so logs about 20 kB. Appended rows share their pages, and expire with their partition.
+//! that belong to one account, and so logs about 20 kB. Appended rows share their pages, and expire with their
+//! partition.
 //!
 //! `login_history` bounds each account's rows, and this table does not. So an account's attempts go there once they are
 //! frequent, when its pages are dirty anyway. So do attempts whose time has no partition.

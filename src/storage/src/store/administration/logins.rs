@@ -1,7 +1,7 @@
 //! The login history. Times are milliseconds since 1970.
 //!
-//! The table `login_history` has one row for each entry. A large site appends most attempts to `login_attempts` instead,
-//! and a read merges both.
+//! The table `login_history` has one row for each entry. A large site appends most attempts to `login_attempts`
+//! instead, and a read merges both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
