@@ -83,3 +83,7 @@ pub const RELAYED_SENDERS: u32 = 11;
 pub const SUSPENDED_DOMAINS: u32 = 11;
 /// Every router records the accounts in the URIs of its audit entries.
 pub const AUDITED_URIS: u32 = 11;
+/// Routers renew the leases of all idle Raft groups with one heartbeat.
+pub const SHARED_HEARTBEATS: u32 = 11;
+/// `meta` records that no number of shards is configured, without resharding.
+pub const AUTOMATIC_SHARD_COUNT: u32 = 11;

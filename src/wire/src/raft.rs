@@ -110,12 +110,51 @@ pub enum AppendReply {
     HigherVote(Vote),
 }
 
-/// An [`AppendRequest`] sent over the link that all groups share.
+/// One heartbeat for all idle groups that a node leads and the receiver follows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedHeartbeat {
+    /// The leader of the groups.
+    pub sender: NodeId,
+    /// The destination node.
+    pub receiver: NodeId,
+    /// Each group, with the sender's term in it.
+    pub groups: Vec<(GroupId, u64)>,
+}
+
+/// The answer to a [`SharedHeartbeat`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HeartbeatReply {
+    /// The groups in which the receiver has not renewed the sender's lease. They need an [`AppendRequest`].
+    pub refused_groups: Vec<GroupId>,
+}
+
+impl SharedHeartbeat {
+    /// The reply that renews no lease.
+    pub fn refusal(&self) -> HeartbeatReply {
+        HeartbeatReply { refused_groups: self.groups.iter().map(|(group, _)| *group).collect() }
+    }
+}
+
+/// A request on the link that all groups share.
+#[derive(Debug)]
+pub(crate) enum LeaderRequest {
+    Append(AppendRequest),
+    Heartbeat(SharedHeartbeat),
+}
+
+/// The answer to the `LeaderRequest` of the same name.
+#[derive(Debug)]
+pub(crate) enum FollowerReply {
+    Append(AppendReply),
+    Heartbeat(HeartbeatReply),
+}
+
+/// A `LeaderRequest` with the number that its outcome repeats.
 #[derive(Debug)]
 pub(crate) struct NumberedAppend {
     /// The request's number within the link.
     pub(crate) request_number: u64,
-    pub(crate) request: AppendRequest,
+    pub(crate) request: LeaderRequest,
 }
 
 /// The result of a `NumberedAppend`.
@@ -123,7 +162,7 @@ pub(crate) struct NumberedAppend {
 pub(crate) struct AppendOutcome {
     /// The request's number.
     pub(crate) request_number: u64,
-    pub(crate) result: Result<AppendReply, RaftRefusal>,
+    pub(crate) result: Result<FollowerReply, RaftRefusal>,
 }
 
 /// Raft's RequestVote request.
@@ -214,6 +253,9 @@ pub enum RaftCallError {
 pub trait RaftDialer: Send + Sync + 'static {
     /// AppendEntries.
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError>;
+    /// Renews the leases of idle groups. The receiver must support [`crate::levels::SHARED_HEARTBEATS`].
+    async fn heartbeat(&self, to: &RouterInfo, heartbeat: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError>;
+
     /// RequestVote.
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError>;
     /// InstallSnapshot.
@@ -237,6 +279,11 @@ pub trait RaftDialer: Send + Sync + 'static {
 pub trait RaftAcceptor: Send + Sync + 'static {
     /// AppendEntries.
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal>;
+    /// Renews the leases of idle groups. By default it renews none, so each group gets an AppendEntries.
+    fn heartbeat(&self, heartbeat: &SharedHeartbeat) -> HeartbeatReply {
+        heartbeat.refusal()
+    }
+
     /// RequestVote.
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal>;
     /// InstallSnapshot.

@@ -5,9 +5,10 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 use vesta_wire::attach::RouterInfo;
+use vesta_wire::levels;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, LeadershipTransferRequest, RaftCallError, RaftDialer, SnapshotRequest, Vote, VoteReply,
-    VoteRequest,
+    AppendReply, AppendRequest, HeartbeatReply, LeadershipTransferRequest, RaftCallError, RaftDialer, SharedHeartbeat,
+    SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 use crate::router::Router;
@@ -36,6 +37,15 @@ impl CurrentAddressDialer {
 impl RaftDialer for CurrentAddressDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
         self.dialer.append(&self.with_current_address(to), request).await
+    }
+
+    /// Until all routers know shared heartbeats, this refuses them itself, so that each group sends its own.
+    async fn heartbeat(&self, to: &RouterInfo, heartbeat: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError> {
+        let is_supported = self.router.upgrade().is_some_and(|it| it.feature_level() >= levels::SHARED_HEARTBEATS);
+        if !is_supported {
+            return Ok(heartbeat.refusal());
+        }
+        self.dialer.heartbeat(&self.with_current_address(to), heartbeat).await
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {

@@ -15,7 +15,7 @@ metric_set! {
         pub(crate) proposals_failed: Counter = "failed_proposals",
         /// Time to write and sync one batch to the Raft log.
         pub(crate) sync_duration: Histogram = "sync_duration_seconds",
-        /// Time to encode a snapshot, during which its group waits.
+        /// Time to capture the state for a snapshot, during which its group waits.
         pub(crate) snapshot_duration: Histogram = "snapshot_duration_seconds",
         /// Size of the snapshots taken.
         pub(crate) snapshot_bytes: Counter = "snapshot_bytes",

@@ -9,7 +9,7 @@ use futures_util::future::Either;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -22,6 +22,8 @@ use vesta_wire::{NodeId, Term};
 
 use super::convert;
 use super::failure::FailureHandler;
+use super::followers::Followers;
+use super::heartbeats::HeartbeatSource;
 use super::leadership::{Leadership, LeadershipObserver, TransferTerm};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
@@ -47,7 +49,8 @@ pub(super) struct Inner<M: Machine> {
     proposals: mpsc::Sender<Proposal>,
     pacer: Pacer,
     leadership: watch::Receiver<Leadership>,
-    observer: LeadershipObserver,
+    pub(super) observer: LeadershipObserver,
+    heartbeats: Arc<HeartbeatSource>,
     pub(super) transfer_term: TransferTerm,
     last_contact: LastLeaderContact,
     /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied
@@ -114,12 +117,13 @@ impl<M: Machine> Group<M> {
     pub(crate) async fn start(start: StartParams<M>) -> Result<Self, StartError> {
         let StartParams { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
         let (shortest_election_timeout, _) = settings.election_timeout;
+        let followers = Followers::default();
         let network = Network {
             group: id,
             node: node.0,
             dialer: dialer.clone(),
             append_timeout: shortest_election_timeout,
-            acknowledged: Arc::default(),
+            followers: followers.clone(),
         };
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
             .await
@@ -133,6 +137,7 @@ impl<M: Machine> Group<M> {
         let transfer_term = TransferTerm::default();
         let observer = LeadershipObserver {
             metrics: raft.metrics(),
+            followers,
             lease: settings.lease_duration(),
             transfer_term: transfer_term.clone(),
         };
@@ -141,10 +146,20 @@ impl<M: Machine> Group<M> {
         tasks.spawn(observer.clone().run(leadership_sender, stop.clone(), failed));
 
         let (proposals, queue) = mpsc::channel(proposals::QUEUE_CAPACITY);
-        let proposer = proposals::run(raft.clone(), queue, pacer.clone(), settings.proposal_timeout);
+        let proposer = proposals::run(raft.clone(), observer.clone(), queue, pacer.clone(), settings.proposal_timeout);
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
         let last_contact = initial_leader_contact(&raft, node);
-        let timers = timers::run(id, raft.clone(), last_contact.clone(), transfer_term.clone(), settings.clone());
+        let heartbeat_due = Arc::new(Notify::new());
+        let heartbeats = Arc::new(HeartbeatSource {
+            group: id,
+            node,
+            observer: observer.clone(),
+            leadership: leadership.clone(),
+            dialer: dialer.clone(),
+            own_heartbeat_due: heartbeat_due.clone(),
+        });
+        let timers =
+            timers::run(id, raft.clone(), last_contact.clone(), heartbeat_due, transfer_term.clone(), settings.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         tasks.close();
 
@@ -159,6 +174,7 @@ impl<M: Machine> Group<M> {
             pacer,
             leadership,
             observer,
+            heartbeats,
             transfer_term,
             last_contact,
             catch_up_index: OnceLock::new(),
@@ -337,7 +353,7 @@ fn initial_leader_contact<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node:
     let last_contact = LastLeaderContact::default();
     let was_follower = followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0);
     if was_follower {
-        last_contact.record();
+        last_contact.record(None);
     }
     last_contact
 }
@@ -361,6 +377,12 @@ pub(crate) trait AnyReplica: RaftAcceptor {
     fn node(&self) -> NodeId;
     /// Stops the replica, like [`Group::stop`].
     async fn stop(&self);
+    /// The parts of the replica that its heartbeats need.
+    fn heartbeat_source(&self) -> Arc<HeartbeatSource>;
+
+    /// Handles this group's part of a shared heartbeat. Returns whether the leader's lease is renewed.
+    fn renew_lease(&self, leader: NodeId, term: u64) -> bool;
+
     /// Whether the replica currently follows `leader`.
     fn follows(&self, leader: NodeId) -> bool;
     /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its
@@ -376,6 +398,17 @@ impl<M: Machine> AnyReplica for Group<M> {
 
     async fn stop(&self) {
         Group::stop(self).await;
+    }
+
+    fn heartbeat_source(&self) -> Arc<HeartbeatSource> {
+        self.inner.heartbeats.clone()
+    }
+
+    fn renew_lease(&self, leader: NodeId, term: u64) -> bool {
+        let metrics = self.inner.observer.metrics.borrow_watched();
+        let is_following =
+            metrics.running_state.is_ok() && metrics.current_term == term && metrics.current_leader == Some(leader.0);
+        is_following && self.inner.last_contact.renew(leader, term, self.inner.settings.lease_duration())
     }
 
     fn follows(&self, leader: NodeId) -> bool {
@@ -397,13 +430,14 @@ impl<M: Machine> AnyReplica for Group<M> {
 #[async_trait]
 impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
+        let sender = request.vote;
         let committed = request.leader_commit;
         let request = convert::append_from_wire(request).map_err(to_stopped_refusal)?;
         let reply = self.inner.raft.append_entries(request).await.map_err(to_stopped_refusal)?;
         let reply = convert::append_reply_to_wire(reply);
         let is_from_current_leader = !matches!(reply, AppendReply::HigherVote(_));
         if is_from_current_leader {
-            self.inner.last_contact.record();
+            self.inner.last_contact.record(Some((sender.node, sender.term)));
             if let Some(committed) = committed {
                 self.inner.catch_up_index.get_or_init(|| committed.index);
             }
@@ -415,10 +449,9 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
         let current_vote = self.metrics().vote;
         let is_other_candidate = followed_leader(&current_vote).is_some_and(|leader| leader != request.vote.node.0);
-        if is_other_candidate
-            && !request.leader_transfer
-            && self.inner.last_contact.is_within(self.inner.settings.lease_duration())
-        {
+        let may_lease_hold =
+            self.had_leader_contact_within(self.inner.settings.lease_duration()) || self.is_leader_now();
+        if is_other_candidate && !request.leader_transfer && may_lease_hold {
             let last_log_id =
                 self.inner.raft.data_metrics().borrow_watched().last_log.as_ref().map(convert::log_id_to_wire);
             return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last_log_id });
@@ -432,7 +465,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
 
     async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
         let (vote, snapshot) = convert::snapshot_from_wire(request).map_err(to_stopped_refusal)?;
-        self.inner.last_contact.record();
+        self.inner.last_contact.record(None);
         let reply = self.inner.raft.install_full_snapshot(vote, snapshot).await.map_err(to_stopped_refusal)?;
         Ok(convert::vote_to_wire(&reply.vote))
     }

@@ -1,26 +1,28 @@
 //! Hosts a node's Raft replicas: provides their storage and dispatches incoming requests to them.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::RwLock;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use tracing::{error, info};
 use vesta_wire::NodeId;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftDialer, RaftRefusal,
-    SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, HeartbeatReply, LeadershipTransferRequest, RaftAcceptor, RaftDialer,
+    RaftRefusal, SharedHeartbeat, SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 
 use super::database::StoredGroup;
 use super::disk::{Change, Disk, GroupDisk};
 use super::failure::{FailureHandler, OpenError};
 use super::group::{AnyReplica, Group, StartError, StartParams};
+use super::heartbeats;
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::pacer::Pacer;
@@ -36,11 +38,15 @@ struct Inner {
     settings: RaftSettings,
     storage: Box<dyn Storage>,
     /// The replica of each group. The value is `None` while the replica is being opened or closed.
-    replicas: RwLock<HashMap<GroupId, Option<Arc<dyn AnyReplica>>>>,
+    replicas: RwLock<BTreeMap<GroupId, Option<Arc<dyn AnyReplica>>>>,
     on_failure: FailureHandler,
     pacer: Pacer,
     /// Cancelled when a replica lacks an entry that it has acknowledged.
     rolled_back: CancellationToken,
+    /// The first replica starts the task that sends heartbeats.
+    heartbeats_started: Once,
+    tasks: TaskTracker,
+    stop: CancellationToken,
 }
 
 /// Storage for the persistent state of a node's groups.
@@ -141,6 +147,9 @@ impl RaftHost {
                 on_failure,
                 pacer: Pacer::new(),
                 rolled_back: CancellationToken::new(),
+                heartbeats_started: Once::new(),
+                tasks: TaskTracker::new(),
+                stop: CancellationToken::new(),
             }),
         }
     }
@@ -161,10 +170,25 @@ impl RaftHost {
         let opened = self.start_replica(group, node, machine, dialer).await;
         if let Ok(replica) = &opened {
             self.inner.replicas.write().insert(group, Some(Arc::new(replica.clone())));
+            self.inner.heartbeats_started.call_once(|| self.start_heartbeats());
         } else {
             self.inner.replicas.write().remove(&group);
         }
         opened
+    }
+
+    fn start_heartbeats(&self) {
+        if self.inner.settings.is_standalone {
+            return;
+        }
+        let host = Arc::downgrade(&self.inner);
+        let sources = move || {
+            let host = host.upgrade()?;
+            let replicas = host.replicas.read();
+            Some(replicas.values().flatten().map(|replica| replica.heartbeat_source()).collect())
+        };
+        let sending = heartbeats::run(self.inner.settings.heartbeat_interval, sources);
+        self.inner.tasks.spawn(self.inner.stop.clone().run_until_cancelled_owned(sending));
     }
 
     /// Reserves a group's entry in `replicas`. Returns `false` if the group already has a replica.
@@ -208,10 +232,13 @@ impl RaftHost {
         replica: Arc<Replica<M>>,
     ) -> Result<(LogStore, StateMachine<M>), OpenError> {
         let Some((disk, mut stored)) = self.inner.storage.open(group)? else {
-            return Ok((LogStore::in_memory(), StateMachine::in_memory(replica)));
+            return Ok((LogStore::in_memory(), StateMachine::in_memory(replica, &self.inner.settings)));
         };
         let snapshot = stored.snapshot.take();
-        Ok((LogStore::on_disk(disk.clone(), stored), StateMachine::on_disk(replica, disk, snapshot)))
+        Ok((
+            LogStore::on_disk(disk.clone(), stored),
+            StateMachine::on_disk(replica, disk, snapshot, &self.inner.settings),
+        ))
     }
 
     /// Stops a group's replica, if there is one. Its stored data is kept, and it may be opened again.
@@ -269,10 +296,13 @@ impl RaftHost {
 
     /// Stops all replicas, makes their writes durable, and releases the directory.
     pub async fn stop(&self) {
-        let replicas: Vec<_> = self.inner.replicas.write().drain().filter_map(|(_, replica)| replica).collect();
-        for replica in replicas {
+        let replicas = std::mem::take(&mut *self.inner.replicas.write());
+        self.inner.stop.cancel();
+        for replica in replicas.into_values().flatten() {
             replica.stop().await;
         }
+        self.inner.tasks.close();
+        self.inner.tasks.wait().await;
         self.inner.storage.stop().await;
     }
 
@@ -313,6 +343,18 @@ impl RaftAcceptor for RaftHost {
             return Err(rolled_back_refusal());
         }
         Ok(reply)
+    }
+
+    fn heartbeat(&self, heartbeat: &SharedHeartbeat) -> HeartbeatReply {
+        let mut reply = HeartbeatReply::default();
+        for &(group, term) in &heartbeat.groups {
+            let replica = self.replica(TargetReplica { group, node: heartbeat.receiver });
+            let is_renewed = replica.is_ok_and(|replica| replica.renew_lease(heartbeat.sender, term));
+            if !is_renewed {
+                reply.refused_groups.push(group);
+            }
+        }
+        reply
     }
 
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
-use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use parking_lot::{Mutex, RwLock};
+use openraft::{EntryPayload, OptionalSend};
+use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use super::codec;
-use super::disk::{Change, GroupDisk};
+use super::disk::GroupDisk;
 use super::log::size_of_payload;
+use super::settings::RaftSettings;
+use super::snapshots::{SnapshotBuilder, SnapshotEncoder, SnapshotStore};
 use super::types::{CommandBatch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::metrics::raft::RAFT_METRICS;
 
@@ -34,9 +36,15 @@ pub trait Machine: Send + Sync + 'static {
     /// grows. An invalid command must produce an error reply, not a panic.
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes;
 
-    /// Encodes the whole state. Runs on the group's own task with writers locked out, so it stalls the group until it
-    /// returns.
+    /// Encodes the whole state.
     fn snapshot(&self) -> Bytes;
+
+    /// Returns a function that yields the current [`Machine::snapshot`]. The group waits for this call, but not for the
+    /// function, so a machine with a large state only takes a cheap copy here.
+    fn capture(&self) -> SnapshotEncoder {
+        let snapshot = self.snapshot();
+        Box::new(move || snapshot)
+    }
 
     /// Replaces the state with the output of [`Machine::snapshot`] from this or another replica. After an error the
     /// state is unspecified and the replica stops.
@@ -135,11 +143,11 @@ impl<M: Machine> Replica<M> {
         Ok(())
     }
 
-    /// The encoded state, with its last log id and membership.
-    fn snapshot(&self) -> Snapshot {
+    /// Captures the state, with its last log id and membership.
+    fn capture(&self) -> (SnapshotMeta, SnapshotEncoder) {
         let state = self.state.read();
         let meta = SnapshotMeta { last_log_id: state.last_applied, last_membership: state.membership.clone() };
-        Snapshot { meta, snapshot: state.machine.snapshot() }
+        (meta, state.machine.capture())
     }
 }
 
@@ -164,20 +172,25 @@ impl<M: Machine> State<M> {
 pub(crate) struct StateMachine<M> {
     replica: Arc<Replica<M>>,
     snapshots: SnapshotStore,
-    /// How much more the log may grow before a snapshot is due.
-    log_bytes_until_snapshot: usize,
+    /// How much the log has grown since the last snapshot.
+    log_bytes: usize,
 }
 
 impl<M: Machine> StateMachine<M> {
     /// A state machine that keeps its snapshots in memory only.
-    pub(crate) fn in_memory(replica: Arc<Replica<M>>) -> Self {
-        StateMachine { replica, snapshots: SnapshotStore::new(None, None), log_bytes_until_snapshot: 0 }
+    pub(crate) fn in_memory(replica: Arc<Replica<M>>, settings: &RaftSettings) -> Self {
+        StateMachine { replica, snapshots: SnapshotStore::new(None, None, settings), log_bytes: 0 }
     }
 
     /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before
     /// it applies later entries.
-    pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
-        StateMachine { replica, snapshots: SnapshotStore::new(stored, Some(disk)), log_bytes_until_snapshot: 0 }
+    pub(crate) fn on_disk(
+        replica: Arc<Replica<M>>,
+        disk: GroupDisk,
+        stored: Option<Snapshot>,
+        settings: &RaftSettings,
+    ) -> Self {
+        StateMachine { replica, snapshots: SnapshotStore::new(Some(disk), stored, settings), log_bytes: 0 }
     }
 }
 
@@ -195,8 +208,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
         S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
-            let entry_bytes = ENTRY_OVERHEAD_BYTES + size_of_payload(&entry);
-            self.log_bytes_until_snapshot = self.log_bytes_until_snapshot.saturating_sub(entry_bytes);
+            self.log_bytes += ENTRY_OVERHEAD_BYTES + size_of_payload(&entry);
             let replies = self.replica.apply(entry).map_err(io::Error::other)?;
             if let Some(responder) = responder {
                 responder.send(replies);
@@ -208,87 +220,27 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     /// After a refusal, openraft asks again when [`super::RaftSettings::entries_between_snapshots`] more entries are
     /// committed.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
-        let is_due = self.log_bytes_until_snapshot == 0;
+        let snapshot_bytes = self.snapshots.current().map_or(0, |current| current.snapshot.len());
+        let is_due = self.log_bytes >= LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot_bytes;
         if force || is_due { Some(self.get_snapshot_builder().await) } else { None }
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let started = tokio::time::Instant::now();
-        let snapshot = self.replica.snapshot();
+        let (meta, encoder) = self.replica.capture();
         RAFT_METRICS.snapshot_duration.observe(started.elapsed());
-        RAFT_METRICS.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
-        self.log_bytes_until_snapshot = LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.snapshot.len();
-        SnapshotBuilder { snapshot, snapshots: self.snapshots.clone() }
+        self.log_bytes = 0;
+        SnapshotBuilder::new(meta, encoder, self.snapshots.clone())
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Bytes) -> Result<(), io::Error> {
         self.replica.restore(meta, &snapshot).map_err(io::Error::other)?;
-        self.log_bytes_until_snapshot = LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.len();
-        self.snapshots.save(Snapshot { meta: meta.clone(), snapshot }).await
+        self.log_bytes = 0;
+        self.snapshots.save(meta.clone(), Box::new(move || snapshot)).await.map(drop)
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        Ok(self.snapshots.current.read().clone())
-    }
-}
-
-/// Makes a snapshot durable while further entries are applied.
-pub(crate) struct SnapshotBuilder {
-    snapshot: Snapshot,
-    snapshots: SnapshotStore,
-}
-
-impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
-    type SnapshotData = Bytes;
-
-    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        self.snapshots.save(self.snapshot.clone()).await?;
-        Ok(self.snapshot.clone())
-    }
-}
-
-/// The newest snapshot of a group, in memory and, where there is one, on the disk.
-#[derive(Clone)]
-struct SnapshotStore {
-    /// The newest durable snapshot.
-    current: Arc<RwLock<Option<Snapshot>>>,
-    /// The `last_log_id` of the newest snapshot queued for the disk. The outer `None` means no snapshot.
-    last_queued_log_id: Arc<Mutex<Option<Option<LogId>>>>,
-    disk: Option<GroupDisk>,
-}
-
-impl SnapshotStore {
-    fn new(stored: Option<Snapshot>, disk: Option<GroupDisk>) -> Self {
-        let last_queued_log_id = Arc::new(Mutex::new(stored.as_ref().map(|stored| stored.meta.last_log_id)));
-        Self { current: Arc::new(RwLock::new(stored)), last_queued_log_id, disk }
-    }
-
-    /// Returns when the snapshot, or a newer one, is durable: only then may the entries it covers be purged.
-    ///
-    /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries
-    /// are purged.
-    async fn save(&self, snapshot: Snapshot) -> Result<(), io::Error> {
-        // The outer `Some` makes any snapshot compare as newer than no snapshot.
-        let position = Some(snapshot.meta.last_log_id);
-        if let Some(disk) = &self.disk {
-            let change = Change::set_snapshot(&snapshot).map_err(io::Error::other)?;
-            let reservation = disk.reserve().await?;
-            // Compared and queued under one lock, so that the disk gets snapshots in ascending order.
-            let durable = {
-                let mut last_queued_log_id = self.last_queued_log_id.lock();
-                let is_newest = position > *last_queued_log_id;
-                // An older snapshot writes nothing, but still waits until the newer one is durable.
-                let changes = if is_newest { vec![change] } else { Vec::new() };
-                *last_queued_log_id = position.max(*last_queued_log_id);
-                reservation.write_durably(changes)
-            };
-            durable.await?;
-        }
-        let mut current = self.current.write();
-        if position > current.as_ref().map(|current| current.meta.last_log_id) {
-            *current = Some(snapshot);
-        }
-        Ok(())
+        Ok(self.snapshots.current())
     }
 }
 

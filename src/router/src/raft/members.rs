@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal, InitializeError, RaftError};
 use openraft::{ChangeMembers, Instant};
 use tracing::info;
@@ -125,6 +126,7 @@ impl<M: Machine> Group<M> {
         &self,
         change: ChangeMembers<u64, super::types::Member>,
     ) -> Result<(), MembershipChangeError> {
+        self.inner.observer.prepare_to_write(&self.inner.raft).await;
         let retain_removed_voters = false;
         let changed = self.inner.raft.change_membership(change, retain_removed_voters);
         match tokio::time::timeout(self.inner.settings.proposal_timeout, changed).await {
@@ -146,7 +148,12 @@ impl<M: Machine> Group<M> {
 
     /// The time since a member last answered this leader. `None` if it has never answered or this node does not lead.
     pub fn time_since_reply(&self, node: NodeId) -> Option<Duration> {
-        time_since_reply(&self.metrics(), node)
+        let metrics = self.inner.observer.metrics.borrow_watched();
+        // A shared heartbeat follows an AppendEntries of the same term.
+        let since_append = time_since_reply(&metrics, node)?;
+        let shared_at = self.inner.observer.followers.last_shared_heartbeat(node, metrics.current_term);
+        let since_shared = shared_at.map(|time| clock::monotonic_now().saturating_duration_since(time));
+        Some(since_append.min(since_shared.unwrap_or(Duration::MAX)))
     }
 
     /// The node that answered most recently, if any answered within the lease.
@@ -183,9 +190,10 @@ impl<M: Machine> Group<M> {
         // noticed.
         let refused = |error: Fatal<Types>| MembershipChangeError::Refused(error.to_string());
         let started = clock::monotonic_now();
+        self.inner.observer.followers.require_appends();
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered = |metrics: &Metrics| {
-            time_since_reply(metrics, to).is_some_and(|silence| silence < clock::monotonic_now() - started)
+            time_since_reply(metrics, to).is_some_and(|silence| silence <= clock::monotonic_now() - started)
         };
         self.wait_until(time_limit, |metrics| has_answered(metrics) && is_nearly_caught_up(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");

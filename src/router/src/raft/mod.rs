@@ -20,11 +20,12 @@
 //! | `host` | the replicas of a node, dispatch of calls, the node's identity |
 //! | `group` | the handle to one replica |
 //! | `members` | membership changes and leadership transfers |
-//! | `machine` | replicated state and snapshots |
+//! | `machine`, `snapshots` | replicated state; encoding and storing it without pausing the group |
 //! | `proposals` | batching of commands |
 //! | `pacer`, `load` | group commit across groups under load |
 //! | `leadership` | when this node may act as leader |
 //! | `timers` | heartbeat and election timers |
+//! | `heartbeats`, `followers` | one heartbeat per pair of nodes for all idle groups; the members' answers |
 //! | `log` | the log of a group, for openraft |
 //! | `disk` | the writer thread of all groups; in simulations a disk that can crash |
 //! | `database`, `marks` | the key layout on disk, and detection of damage |
@@ -37,7 +38,9 @@ mod convert;
 mod database;
 mod disk;
 mod failure;
+mod followers;
 mod group;
+mod heartbeats;
 mod host;
 mod leadership;
 mod load;
@@ -49,6 +52,7 @@ mod network;
 mod pacer;
 mod proposals;
 mod settings;
+mod snapshots;
 mod timers;
 mod types;
 
@@ -60,6 +64,7 @@ pub use machine::{Machine, RestoreError};
 pub use members::MembershipChangeError;
 pub use proposals::ProposeError;
 pub use settings::{BadSettings, RaftSettings};
+pub use snapshots::SnapshotEncoder;
 
 #[cfg(test)]
 pub(crate) use disk::testing as simulated;

@@ -7,7 +7,6 @@
 //! would be half of all calls. Only the followers of `meta` are notified at once, because every router acts on that
 //! state.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,12 +22,11 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
-use parking_lot::Mutex;
-use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::raft::{AppendReply, GroupId, RaftCallError, RaftDialer, TargetReplica};
 
 use super::convert;
+use super::followers::Followers;
 use super::types::{LogId, Member, Snapshot, Types, Vote};
 
 type CallError = RPCError<Types>;
@@ -44,12 +42,8 @@ pub(crate) struct Network {
     pub(crate) dialer: Arc<dyn RaftDialer>,
     /// Timeout of an AppendEntries with entries. It includes the follower's fsync.
     pub(crate) append_timeout: Duration,
-    pub(crate) acknowledged: Acknowledged,
+    pub(crate) followers: Followers,
 }
-
-/// The term and the highest index that each member has acknowledged. Heartbeats and entries use different connections,
-/// which share it.
-type Acknowledged = Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>;
 
 impl RaftNetworkFactory<Types> for Network {
     type Network = Connection;
@@ -61,14 +55,14 @@ impl RaftNetworkFactory<Types> for Network {
             target: convert::router_from_member(target, member),
             dialer: self.dialer.clone(),
             append_timeout: self.append_timeout,
-            acknowledged: self.acknowledged.clone(),
+            followers: self.followers.clone(),
         }
     }
 }
 
 /// A connection to one member of one group.
 pub(crate) struct Connection {
-    acknowledged: Acknowledged,
+    followers: Followers,
     group: GroupId,
     node: u64,
     target: RouterInfo,
@@ -79,19 +73,6 @@ pub(crate) struct Connection {
 impl Connection {
     fn receiver(&self) -> TargetReplica {
         TargetReplica { group: self.group, node: self.target.node }
-    }
-
-    /// Whether the member has acknowledged the entry at `index` to this node as the leader of `term`.
-    fn has_acknowledged(&self, term: u64, index: u64) -> bool {
-        let known = self.acknowledged.lock().get(&self.target.node).copied();
-        known.is_some_and(|(known_term, known_index)| known_term == term && index <= known_index)
-    }
-
-    /// Records that the member has the entries up to `index` in `term`, unless a later acknowledgement is known.
-    fn record_acknowledgement(&self, term: u64, index: u64) {
-        let mut all = self.acknowledged.lock();
-        let known = all.entry(self.target.node).or_default();
-        *known = (term, index).max(*known);
     }
 
     async fn call_with_timeout<T>(
@@ -130,15 +111,17 @@ impl RaftNetworkV2<Types> for Connection {
     ) -> Result<AppendEntriesResponse<Types>, CallError> {
         let timeout = if request.entries.is_empty() { option.hard_ttl() } else { self.append_timeout };
         let mut request = convert::append_to_wire(self.receiver(), request);
+        let member = self.target.node;
         let term = request.vote.term;
+        let leader_commit = request.leader_commit.map(|it| it.index);
         let last = request.entries.last().map(|it| it.id).or(request.prev_log_id);
         // A follower that lacks an entry which it has acknowledged learns from this flag that it was rolled back.
         request.is_prev_acknowledged =
-            request.prev_log_id.is_some_and(|previous| self.has_acknowledged(term, previous.index));
+            request.prev_log_id.is_some_and(|previous| self.followers.has_acknowledged(member, term, previous.index));
         let call = self.dialer.append(&self.target, request);
         let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
         if let (AppendReply::Success, Some(last)) = (&reply, last) {
-            self.record_acknowledgement(term, last.index);
+            self.followers.record_append(member, term, last.index, leader_commit);
         }
         Ok(convert::append_reply_from_wire(reply))
     }

@@ -12,6 +12,7 @@ use tracing::warn;
 use vesta_wire::NodeId;
 
 use super::codec;
+use super::leadership::LeadershipObserver;
 use super::machine::{Machine, StateMachine};
 use super::pacer::Pacer;
 use super::types::Types;
@@ -51,6 +52,7 @@ impl Proposal {
 /// Proposes the queued commands, one entry at a time, until the queue is closed.
 pub(crate) async fn run<M: Machine>(
     raft: Raft<Types, StateMachine<M>>,
+    observer: LeadershipObserver,
     mut queue: mpsc::Receiver<Proposal>,
     pacer: Pacer,
     timeout: Duration,
@@ -60,6 +62,7 @@ pub(crate) async fn run<M: Machine>(
         entry.wait_until_due(&mut queue).await;
         entry.drop_abandoned();
         while entry.has_commands() {
+            observer.prepare_to_write(&raft).await;
             propose_entry(&raft, &mut entry, &mut queue, &pacer, timeout).await;
             entry.drop_abandoned();
         }

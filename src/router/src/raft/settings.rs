@@ -23,6 +23,8 @@ pub struct RaftSettings {
     /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower
     /// needs no snapshot. Default: 256.
     pub entries_kept_after_snapshot: u64,
+    /// Whether another thread encodes snapshots. A simulation turns this off to stay deterministic. Default: yes.
+    pub encodes_snapshots_in_background: bool,
     /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied
     /// immediately and no log is kept, because no entry would ever be read. Members can't be added. Default: no.
     pub is_standalone: bool,
@@ -37,6 +39,7 @@ impl Default for RaftSettings {
             snapshot_timeout: Duration::from_secs(60),
             entries_between_snapshots: 1024,
             entries_kept_after_snapshot: 256,
+            encodes_snapshots_in_background: true,
             is_standalone: false,
         }
     }

@@ -2,7 +2,7 @@
 //! leader for too long starts an election.
 //!
 //! openraft's ticks are off, because they would poll each group twenty times a second. Here a replica sleeps until a
-//! timer expires. In an idle cluster of 64 shards, ticks would be most of the routers' work.
+//! timer expires, and a leader until [`super::heartbeats`] finds that its group needs a heartbeat of its own.
 //!
 //! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the
 //! other ([`LastLeaderContact::record_leader_exit`]).
@@ -13,7 +13,7 @@
 //! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds.
 //! Even when triggered, it starts no election while the leader has been in contact within the lease.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -22,6 +22,7 @@ use openraft::raft::VoteRequest;
 use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use vesta_wire::NodeId;
 use vesta_wire::raft::GroupId;
 
 use super::leadership::TransferTerm;
@@ -39,24 +40,48 @@ pub(crate) struct LastLeaderContact(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    last_contact_at: Mutex<Option<Instant>>,
+    last_contact: Mutex<Option<Contact>>,
     leader_exited: Notify,
 }
 
+#[derive(Clone, Copy)]
+struct Contact {
+    at: Instant,
+    /// The leader and its term, if the contact was an AppendEntries.
+    leader: Option<(NodeId, u64)>,
+}
+
 impl LastLeaderContact {
-    /// Records contact with the leader.
-    pub(crate) fn record(&self) {
-        *self.0.last_contact_at.lock() = Some(clock::monotonic_now());
+    /// Records contact with the leader. Only the contact of an AppendEntries names the leader, and can be renewed.
+    pub(crate) fn record(&self, leader: Option<(NodeId, u64)>) {
+        *self.0.last_contact.lock() = Some(Contact { at: clock::monotonic_now(), leader });
+    }
+
+    /// Records a shared heartbeat, if the same leader's last contact in the same term was within `lease`. Returns
+    /// whether it was.
+    pub(crate) fn renew(&self, leader: NodeId, term: u64, lease: Duration) -> bool {
+        let mut last_contact = self.0.last_contact.lock();
+        let now = clock::monotonic_now();
+        let Some(contact) = last_contact.as_mut() else { return false };
+        let is_renewable = contact.leader == Some((leader, term)) && now < contact.at + lease;
+        if is_renewable {
+            contact.at = now;
+        }
+        is_renewable
+    }
+
+    fn time(&self) -> Option<Instant> {
+        self.0.last_contact.lock().map(|contact| contact.at)
     }
 
     /// Whether the last contact was within `time`.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
-        self.0.last_contact_at.lock().is_some_and(|last| clock::monotonic_now() < last + time)
+        self.time().is_some_and(|last| clock::monotonic_now() < last + time)
     }
 
     /// Records that the leader's process has exited.
     pub(crate) fn record_leader_exit(&self) {
-        *self.0.last_contact_at.lock() = None;
+        *self.0.last_contact.lock() = None;
         self.0.leader_exited.notify_one();
     }
 }
@@ -67,6 +92,7 @@ pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
     last_contact: LastLeaderContact,
+    heartbeat_due: Arc<Notify>,
     transfer_term: TransferTerm,
     settings: RaftSettings,
 ) {
@@ -79,13 +105,20 @@ pub(crate) async fn run<M: Machine>(
             let server = server.borrow_and_update();
             (server.state, server.membership_config.nodes().count() == 1)
         };
-        let wait = match state {
-            ServerState::Leader if !is_alone => time_until_next_heartbeat(group, settings.heartbeat_interval),
-            ServerState::Follower | ServerState::Candidate => {
-                election_timer.remaining(&last_contact, settings.lease_duration())
+        let election_wait = election_timer.remaining(&last_contact, settings.lease_duration());
+        let expiry = async {
+            match state {
+                ServerState::Leader if !is_alone => {
+                    heartbeat_due.notified().await;
+                    let phase = heartbeat_phase(group, settings.heartbeat_interval);
+                    if !phase.is_zero() {
+                        tokio::time::sleep(phase).await;
+                    }
+                }
+                ServerState::Follower | ServerState::Candidate => tokio::time::sleep(election_wait).await,
+                // A leader without other members sends no heartbeats, and a learner starts no elections.
+                ServerState::Leader | ServerState::Learner | ServerState::Shutdown => std::future::pending().await,
             }
-            // A leader without other members sends no heartbeats, and a learner starts no elections.
-            ServerState::Leader | ServerState::Learner | ServerState::Shutdown => Duration::MAX,
         };
         tokio::select! {
             changed = server.changed() => match changed {
@@ -105,11 +138,11 @@ pub(crate) async fn run<M: Machine>(
                 election_timer = ElectionTimer::staggered(rank, &settings);
                 continue;
             }
-            () = tokio::time::sleep(wait) => {}
+            () = expiry => {}
         }
         let term = raft.metrics().borrow_watched().current_term;
         let is_transferring = state == ServerState::Leader && transfer_term.is_in_progress(term);
-        transfer_time = if is_transferring { transfer_time + wait } else { Duration::ZERO };
+        transfer_time = if is_transferring { transfer_time + settings.heartbeat_interval } else { Duration::ZERO };
         let triggered = if transfer_time > settings.lease_duration() {
             tracing::warn!(group = group.0, "the successor has not taken over a Raft group; starting an election");
             transfer_time = Duration::ZERO;
@@ -173,8 +206,7 @@ impl ElectionTimer {
 
     /// The remaining time. The timeout starts only once the last leader's lease has expired.
     fn remaining(&self, last_contact: &LastLeaderContact, lease: Duration) -> Duration {
-        let last_contact = *last_contact.0.last_contact_at.lock();
-        let from = last_contact.map_or(self.started_at, |last_contact| self.started_at.max(last_contact + lease));
+        let from = last_contact.time().map_or(self.started_at, |contact_at| self.started_at.max(contact_at + lease));
         (from + self.timeout).saturating_duration_since(clock::monotonic_now())
     }
 }
@@ -196,16 +228,6 @@ const GROUPS_PER_HEARTBEAT_BURST: u32 = 64;
 fn heartbeat_phase(group: GroupId, interval: Duration) -> Duration {
     let burst = (group.0.saturating_sub(1) / GROUPS_PER_HEARTBEAT_BURST) as u8;
     interval * u32::from(burst.reverse_bits()) / 256
-}
-
-/// The time until the next multiple of `interval` on a clock that all groups share, shifted by the group's phase.
-fn time_until_next_heartbeat(group: GroupId, interval: Duration) -> Duration {
-    static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::monotonic_now);
-    let elapsed = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT);
-    let shifted_nanos = (elapsed + heartbeat_phase(group, interval)).as_nanos();
-    let interval_nanos = interval.as_nanos().max(1);
-    let remaining_nanos = interval_nanos - shifted_nanos % interval_nanos;
-    Duration::from_nanos(u64::try_from(remaining_nanos).unwrap_or(u64::MAX))
 }
 
 #[cfg(test)]

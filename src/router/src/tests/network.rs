@@ -20,8 +20,8 @@ use vesta_wire::link::{
     self, AttachAcceptor, ForwardAcceptor, ForwardDialer, ForwardLink, Link, LinkError, ManagerLink,
 };
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer, SnapshotRequest,
-    Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, HeartbeatReply, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer,
+    SharedHeartbeat, SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 use super::simulation::epochs::EpochRewriter;
@@ -256,6 +256,16 @@ impl RaftDialer for RouterDialer {
             check_reply(reply);
         }
         let reply = reply?;
+        self.check_reply_path(to)?;
+        Ok(reply)
+    }
+
+    async fn heartbeat(&self, to: &RouterInfo, heartbeat: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError> {
+        let host = self.raft_host(to)?;
+        if let Some(transport) = &self.network.metered {
+            return transport.heartbeat(&self.from, &to.address, Arc::new(host), heartbeat).await;
+        }
+        let reply = host.heartbeat(&heartbeat);
         self.check_reply_path(to)?;
         Ok(reply)
     }

@@ -86,6 +86,10 @@ pub(super) struct TestCluster {
     pub(super) raft_failures: Arc<Mutex<Vec<String>>>,
 }
 
+fn raft_settings() -> RaftSettings {
+    RaftSettings { encodes_snapshots_in_background: false, ..RaftSettings::default() }
+}
+
 impl TestCluster {
     /// A cluster of one router.
     pub(super) async fn single_router() -> Self {
@@ -266,10 +270,8 @@ impl TestCluster {
             }
         });
         match &self.disks {
-            Some(disks) => {
-                RaftHost::new(RaftSettings::default(), Box::new(disks[name].open(killed.clone())), on_failure)
-            }
-            None => RaftHost::in_memory(RaftSettings::default(), on_failure),
+            Some(disks) => RaftHost::new(raft_settings(), Box::new(disks[name].open(killed.clone())), on_failure),
+            None => RaftHost::in_memory(raft_settings(), on_failure),
         }
     }
 

@@ -8,8 +8,8 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterDialer, RouterIdentity, ShardChange};
 use vesta_wire::link::{self, AttachAcceptor, AttachDialer, ForwardDialer, ForwardLink, LinkError, ManagerLink};
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, LeadershipTransferRequest, RaftCallError, RaftDialer, SnapshotRequest, Vote, VoteReply,
-    VoteRequest,
+    AppendReply, AppendRequest, HeartbeatReply, LeadershipTransferRequest, RaftCallError, RaftDialer, SharedHeartbeat,
+    SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 /// Attaches connection managers to the router of the same process.
@@ -41,6 +41,9 @@ impl ForwardDialer for NoPeersDialer {
 #[async_trait]
 impl RaftDialer for NoPeersDialer {
     async fn append(&self, to: &RouterInfo, _: AppendRequest) -> Result<AppendReply, RaftCallError> {
+        Err(unreachable_error(&to.address).into())
+    }
+    async fn heartbeat(&self, to: &RouterInfo, _: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError> {
         Err(unreachable_error(&to.address).into())
     }
     async fn vote(&self, to: &RouterInfo, _: VoteRequest) -> Result<VoteReply, RaftCallError> {

@@ -5,8 +5,9 @@ use bytes::Bytes;
 use super::{MalformedMessage, required_field};
 use crate::proto::{append_outcome, append_reply, entry, membership, snapshot_part};
 use crate::raft::{
-    AppendOutcome, AppendReply, AppendRequest, Entry, GroupId, LeadershipTransferRequest, LogId, Membership,
-    NumberedAppend, Payload, RaftRefusal, SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
+    AppendOutcome, AppendReply, AppendRequest, Entry, FollowerReply, GroupId, HeartbeatReply, LeaderRequest,
+    LeadershipTransferRequest, LogId, Membership, NumberedAppend, Payload, RaftRefusal, SharedHeartbeat,
+    SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 use crate::{NodeId, proto};
 
@@ -140,9 +141,43 @@ impl TryFrom<proto::AppendReply> for AppendReply {
     }
 }
 
+impl From<SharedHeartbeat> for proto::SharedHeartbeat {
+    fn from(heartbeat: SharedHeartbeat) -> Self {
+        let (groups, terms) = heartbeat.groups.into_iter().map(|(group, term)| (group.0, term)).unzip();
+        Self { sender: heartbeat.sender.0, receiver: heartbeat.receiver.0, groups, terms }
+    }
+}
+
+impl TryFrom<proto::SharedHeartbeat> for SharedHeartbeat {
+    type Error = MalformedMessage;
+
+    fn try_from(heartbeat: proto::SharedHeartbeat) -> Result<Self, MalformedMessage> {
+        if heartbeat.groups.len() != heartbeat.terms.len() {
+            return Err(MalformedMessage("shared_heartbeat.terms"));
+        }
+        let groups = heartbeat.groups.into_iter().map(GroupId).zip(heartbeat.terms).collect();
+        Ok(Self { sender: NodeId(heartbeat.sender), receiver: NodeId(heartbeat.receiver), groups })
+    }
+}
+
+impl From<HeartbeatReply> for proto::HeartbeatReply {
+    fn from(reply: HeartbeatReply) -> Self {
+        Self { refused_groups: reply.refused_groups.into_iter().map(|group| group.0).collect() }
+    }
+}
+
+impl From<proto::HeartbeatReply> for HeartbeatReply {
+    fn from(reply: proto::HeartbeatReply) -> Self {
+        Self { refused_groups: reply.refused_groups.into_iter().map(GroupId).collect() }
+    }
+}
+
 impl From<NumberedAppend> for proto::NumberedAppend {
-    fn from(append: NumberedAppend) -> Self {
-        Self { number: append.request_number, request: Some(append.request.into()) }
+    fn from(NumberedAppend { request_number: number, request }: NumberedAppend) -> Self {
+        match request {
+            LeaderRequest::Append(request) => Self { number, request: Some(request.into()), heartbeat: None },
+            LeaderRequest::Heartbeat(heartbeat) => Self { number, request: None, heartbeat: Some(heartbeat.into()) },
+        }
     }
 }
 
@@ -150,7 +185,11 @@ impl TryFrom<proto::NumberedAppend> for NumberedAppend {
     type Error = MalformedMessage;
 
     fn try_from(append: proto::NumberedAppend) -> Result<Self, MalformedMessage> {
-        Ok(Self { request_number: append.number, request: required_field(append.request, "numbered_append.request")? })
+        let request = match append.heartbeat {
+            Some(heartbeat) => LeaderRequest::Heartbeat(heartbeat.try_into()?),
+            None => LeaderRequest::Append(required_field(append.request, "numbered_append.request")?),
+        };
+        Ok(Self { request_number: append.number, request })
     }
 }
 
@@ -158,7 +197,8 @@ impl From<AppendOutcome> for proto::AppendOutcome {
     fn from(AppendOutcome { request_number: number, result }: AppendOutcome) -> Self {
         use append_outcome::{NoReplica, Outcome};
         let outcome = match result {
-            Ok(reply) => Outcome::Reply(reply.into()),
+            Ok(FollowerReply::Append(reply)) => Outcome::Reply(reply.into()),
+            Ok(FollowerReply::Heartbeat(reply)) => Outcome::Heartbeat(reply.into()),
             Err(RaftRefusal::NoReplica(group)) => Outcome::NoReplica(NoReplica { group: group.0 }),
             Err(RaftRefusal::OtherNode(reason)) => Outcome::OtherNode(reason),
             Err(RaftRefusal::Stopped(reason)) => Outcome::Stopped(reason),
@@ -173,7 +213,8 @@ impl TryFrom<proto::AppendOutcome> for AppendOutcome {
     fn try_from(proto::AppendOutcome { number, outcome }: proto::AppendOutcome) -> Result<Self, MalformedMessage> {
         use append_outcome::Outcome;
         let result = match outcome.ok_or(MalformedMessage("append_outcome.outcome"))? {
-            Outcome::Reply(reply) => Ok(reply.try_into()?),
+            Outcome::Reply(reply) => Ok(FollowerReply::Append(reply.try_into()?)),
+            Outcome::Heartbeat(reply) => Ok(FollowerReply::Heartbeat(reply.into())),
             Outcome::NoReplica(no_replica) => Err(RaftRefusal::NoReplica(GroupId(no_replica.group))),
             Outcome::OtherNode(reason) => Err(RaftRefusal::OtherNode(reason)),
             Outcome::Stopped(reason) => Err(RaftRefusal::Stopped(reason)),

@@ -2,8 +2,10 @@
 //! follower's router.
 //!
 //! AppendEntries is most of the traffic between routers: each login takes two entries, each entry goes to two
-//! followers, and every leader sends two heartbeats a second. As separate calls, their headers and streams would cost
-//! more than the work itself. On a link, all requests that are ready at the same time share one message.
+//! followers, and a busy group also sends two heartbeats a second. As separate calls, their headers and streams would
+//! cost more than the work itself. On a link, all requests that are ready at the same time share one message.
+//!
+//! Shared heartbeats take the first link. That keeps it open, so a follower notices at once when its leader exits.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,11 +19,15 @@ use super::MESSAGE_BYTES_MAX;
 use super::dialer::GrpcDialer;
 use crate::NodeId;
 use crate::attach::RouterInfo;
+use crate::convert::MalformedMessage;
 use crate::link::{Link, LinkError, QUEUED_FRAMES_MAX};
 use crate::proto::raft_client::RaftClient;
-use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, RaftAcceptor, RaftCallError};
+use crate::raft::{
+    AppendOutcome, AppendReply, AppendRequest, FollowerReply, HeartbeatReply, LeaderRequest, NumberedAppend,
+    RaftAcceptor, RaftCallError, SharedHeartbeat,
+};
 
-type AppendResult = Result<AppendReply, RaftCallError>;
+type AppendResult = Result<FollowerReply, RaftCallError>;
 
 /// The links, keyed by the remote router and their index in its pool. The next request reopens a broken link.
 #[derive(Default)]
@@ -31,18 +37,62 @@ pub(super) struct AppendLinks {
 
 /// A request and the channel for its outcome.
 pub(super) struct QueuedAppend {
-    pub(super) request: AppendRequest,
+    pub(super) request: LeaderRequest,
     pub(super) reply: oneshot::Sender<AppendResult>,
 }
 
-/// Sends a request and waits for its outcome.
-pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRequest) -> AppendResult {
-    let broken = || LinkError::Unreachable { address: to.address.to_string(), reason: "the link is broken".into() };
-    let (reply, outcome) = oneshot::channel();
+/// Sends an AppendEntries and waits for its reply.
+pub(super) async fn send_append(
+    dialer: &GrpcDialer,
+    to: &RouterInfo,
+    request: AppendRequest,
+) -> Result<AppendReply, RaftCallError> {
     // A group always uses the same link of the pool, which keeps its requests in order.
     let link_index = request.receiver.group.0 % crate::pool::pool_size();
-    let requests = request_sender(dialer, to, link_index);
-    requests.send(QueuedAppend { request, reply }).await.map_err(|_| broken())?;
+    append_via(&request_sender(dialer, to, link_index), &to.address, request).await
+}
+
+/// Sends a shared heartbeat and waits for its reply.
+pub(super) async fn send_heartbeat(
+    dialer: &GrpcDialer,
+    to: &RouterInfo,
+    heartbeat: SharedHeartbeat,
+) -> Result<HeartbeatReply, RaftCallError> {
+    let first_link = 0;
+    heartbeat_via(&request_sender(dialer, to, first_link), &to.address, heartbeat).await
+}
+
+pub(super) async fn append_via(
+    link: &mpsc::Sender<QueuedAppend>,
+    address: &str,
+    request: AppendRequest,
+) -> Result<AppendReply, RaftCallError> {
+    match exchange(link, address, LeaderRequest::Append(request)).await? {
+        FollowerReply::Append(reply) => Ok(reply),
+        FollowerReply::Heartbeat(_) => Err(mismatched_reply(address)),
+    }
+}
+
+pub(super) async fn heartbeat_via(
+    link: &mpsc::Sender<QueuedAppend>,
+    address: &str,
+    heartbeat: SharedHeartbeat,
+) -> Result<HeartbeatReply, RaftCallError> {
+    match exchange(link, address, LeaderRequest::Heartbeat(heartbeat)).await? {
+        FollowerReply::Heartbeat(reply) => Ok(reply),
+        FollowerReply::Append(_) => Err(mismatched_reply(address)),
+    }
+}
+
+fn mismatched_reply(address: &str) -> RaftCallError {
+    MalformedMessage("append_outcome.outcome").into_link_error(address).into()
+}
+
+/// Queues a request for a link, and waits for its outcome.
+async fn exchange(link: &mpsc::Sender<QueuedAppend>, address: &str, request: LeaderRequest) -> AppendResult {
+    let broken = || LinkError::Unreachable { address: address.to_owned(), reason: "the link is broken".into() };
+    let (reply, outcome) = oneshot::channel();
+    link.send(QueuedAppend { request, reply }).await.map_err(|_| broken())?;
     outcome.await.unwrap_or_else(|_| Err(broken().into()))
 }
 
@@ -129,9 +179,17 @@ async fn dispatch_requests(
         tokio::select! {
             append = link.receiver.recv(), if in_flight.len() < QUEUED_FRAMES_MAX => {
                 let Some(NumberedAppend { request_number, request }) = append else { return };
-                *leader = Some(request.vote.node);
+                *leader = Some(match &request {
+                    LeaderRequest::Append(request) => request.vote.node,
+                    LeaderRequest::Heartbeat(heartbeat) => heartbeat.sender,
+                });
                 in_flight.push(async move {
-                    let result = acceptor.append(request).await;
+                    let result = match request {
+                        LeaderRequest::Append(request) => acceptor.append(request).await.map(FollowerReply::Append),
+                        LeaderRequest::Heartbeat(heartbeat) => {
+                            Ok(FollowerReply::Heartbeat(acceptor.heartbeat(&heartbeat)))
+                        }
+                    };
                     AppendOutcome { request_number, result }
                 });
             }

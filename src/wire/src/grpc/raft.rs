@@ -24,8 +24,8 @@ use crate::proto::raft_client::RaftClient;
 use crate::proto::raft_server::Raft;
 use crate::proto::snapshot_part::Part;
 use crate::raft::{
-    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer,
-    RaftRefusal, SNAPSHOT_STATE_BYTES_MAX, SnapshotRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, HeartbeatReply, LeadershipTransferRequest, RaftAcceptor, RaftCallError,
+    RaftDialer, RaftRefusal, SNAPSHOT_STATE_BYTES_MAX, SharedHeartbeat, SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 /// The maximum number of snapshot bytes in one gRPC message.
@@ -101,7 +101,11 @@ async fn collect_snapshot(mut parts: Streaming<proto::SnapshotPart>) -> Result<S
 #[async_trait]
 impl RaftDialer for GrpcDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        appends::send(self, to, request).await
+        appends::send_append(self, to, request).await
+    }
+
+    async fn heartbeat(&self, to: &RouterInfo, heartbeat: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError> {
+        appends::send_heartbeat(self, to, heartbeat).await
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,10 @@ use crate::convert::MalformedMessage;
 use crate::forward::{FromOwner, ToOwner};
 use crate::link::{self, ForwardLink, Link, ManagerLink, OwnerLink, QUEUED_FRAMES_MAX, RouterLink};
 use crate::proto;
-use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, RaftAcceptor, RaftCallError};
+use crate::raft::{
+    AppendOutcome, AppendReply, AppendRequest, HeartbeatReply, NumberedAppend, RaftAcceptor, RaftCallError,
+    SharedHeartbeat,
+};
 
 /// How long a batch takes to reach the other node. Batches do not wait for each other.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -128,10 +131,21 @@ impl MeteredTransport {
         acceptor: Arc<dyn RaftAcceptor>,
         request: AppendRequest,
     ) -> Result<AppendReply, RaftCallError> {
-        let (reply, outcome) = oneshot::channel();
-        let requests = self.append_link(from, to, acceptor);
-        requests.send(QueuedAppend { request, reply }).await.expect("a metered link never breaks");
-        outcome.await.expect("a metered link never breaks")
+        appends::append_via(&self.append_link(from, to, acceptor), to, request).await
+    }
+
+    /// Like [`MeteredTransport::append`], for a shared heartbeat.
+    ///
+    /// # Errors
+    /// The transport has stopped.
+    pub async fn heartbeat(
+        &self,
+        from: &str,
+        to: &str,
+        acceptor: Arc<dyn RaftAcceptor>,
+        heartbeat: SharedHeartbeat,
+    ) -> Result<HeartbeatReply, RaftCallError> {
+        appends::heartbeat_via(&self.append_link(from, to, acceptor), to, heartbeat).await
     }
 
     /// Returns the queue of the append link between two routers, and opens that link on first use.

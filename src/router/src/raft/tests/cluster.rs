@@ -14,8 +14,8 @@ use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::LinkError;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer,
-    SnapshotRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, HeartbeatReply, LeadershipTransferRequest, RaftAcceptor, RaftCallError,
+    RaftDialer, SharedHeartbeat, SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 use crate::raft::codec;
@@ -116,6 +116,12 @@ impl RaftDialer for TestDialer {
         Ok(reply)
     }
 
+    async fn heartbeat(&self, to: &RouterInfo, heartbeat: SharedHeartbeat) -> Result<HeartbeatReply, RaftCallError> {
+        let reply = self.network.count_and_route_call(self.from, to.node)?.heartbeat(&heartbeat);
+        self.network.reachable_host(self.from, to.node)?;
+        Ok(reply)
+    }
+
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
         let reply = self.network.count_and_route_call(self.from, to.node)?.vote(request).await?;
         self.network.reachable_host(self.from, to.node)?;
@@ -199,6 +205,19 @@ impl Cluster {
         let dialer = Arc::new(TestDialer { from: NodeId(node), network: self.network.clone() });
         let group = host.open_group(GROUP, NodeId(node), RecordingMachine::default(), dialer).await.unwrap();
         self.nodes.insert(node, Node { host, group });
+    }
+
+    /// Starts a further group on all nodes, and returns its replicas.
+    pub(super) async fn add_group(&self, id: GroupId) -> Vec<Group<RecordingMachine>> {
+        let members = Vec::from_iter(self.nodes.keys().copied().map(router));
+        let mut replicas = Vec::new();
+        for member in &members {
+            let dialer = Arc::new(TestDialer { from: member.node, network: self.network.clone() });
+            let host = &self.nodes[&member.node.0].host;
+            replicas.push(host.open_group(id, member.node, RecordingMachine::default(), dialer).await.unwrap());
+        }
+        replicas[0].initialize(&members).await.unwrap();
+        replicas
     }
 
     /// Stops a node; its directory stays.

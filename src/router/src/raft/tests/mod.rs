@@ -5,6 +5,7 @@ mod cluster;
 mod damage;
 mod formats;
 mod groups;
+mod idle;
 mod members;
 mod snapshots;
 mod suite;

@@ -20,7 +20,7 @@ struct InMemoryStoreBuilder;
 impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemoryStoreBuilder {
     async fn build(&self) -> BuildResult<()> {
         let replica = Arc::new(Replica::new(RecordingMachine::default()));
-        Ok(((), LogStore::in_memory(), StateMachine::in_memory(replica)))
+        Ok(((), LogStore::in_memory(), StateMachine::in_memory(replica, &Default::default())))
     }
 }
 
@@ -34,7 +34,7 @@ impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDi
         let found = disk.load(group).unwrap();
         let replica = Arc::new(Replica::new(RecordingMachine::default()));
         let log = LogStore::on_disk(disk.for_group(group), found);
-        let machine = StateMachine::on_disk(replica, disk.for_group(group), None);
+        let machine = StateMachine::on_disk(replica, disk.for_group(group), None, &Default::default());
         Ok(((disk, directory), log, machine))
     }
 }

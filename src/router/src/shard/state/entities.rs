@@ -2,6 +2,7 @@
 //! Their content is opaque to the shard.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_engine::service::RecordChange;
@@ -30,14 +31,14 @@ pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
 }
 
 /// Replicated records (such as occupants), keyed by service entity (such as a room) and then by name. An entity without
-/// records has no entry.
+/// records has no entry. Clones share an entity's records until one of them changes these.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EntityRecords(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
+pub struct EntityRecords(BTreeMap<BareJid, Arc<BTreeMap<String, Bytes>>>);
 
 impl EntityRecords {
     /// Sets or removes records of a service entity, such as a room's occupants. Idempotent.
     pub fn apply(&mut self, entity: BareJid, changes: Vec<RecordChange>) {
-        let records = self.0.entry(entity.clone()).or_default();
+        let records = Arc::make_mut(self.0.entry(entity.clone()).or_default());
         for RecordChange { name, value } in changes {
             match value {
                 Some(value) => records.insert(name, value),
@@ -49,25 +50,13 @@ impl EntityRecords {
         }
     }
 
-    /// The number of service entities (such as rooms) in `domain`, and of their records (such as occupants).
-    pub fn entity_and_record_counts(&self, domain: &str) -> (usize, usize) {
-        let of_domain = self.0.iter().filter(|(entity, _)| entity.domain() == domain);
-        let mut entity_count = 0;
-        let mut record_count = 0;
-        for (_, records) in of_domain {
-            entity_count += 1;
-            record_count += records.len();
-        }
-        (entity_count, record_count)
-    }
-
     /// Each service entity with the number of its records.
     pub fn record_counts(&self) -> impl Iterator<Item = (&BareJid, usize)> {
         self.0.iter().map(|(entity, records)| (entity, records.len()))
     }
 
     pub fn record_count(&self, entity: &BareJid) -> usize {
-        self.0.get(entity).map_or(0, BTreeMap::len)
+        self.0.get(entity).map_or(0, |records| records.len())
     }
 
     pub fn contains(&self, entity: &BareJid) -> bool {

@@ -7,6 +7,7 @@
 //! A resumable session that loses its connection stays bound and available, as *detached*. An ended session stays as
 //! [`DepartedSession`] until its contacts have been told, so that a leader change leaves nobody online by mistake (P5).
 
+mod capture;
 mod codec;
 mod command;
 mod entities;
@@ -101,8 +102,8 @@ pub struct DepartedSession {
 #[derive(Clone, Debug, Default)]
 pub struct ShardState {
     last_session_number: u64,
-    /// Sessions by number.
-    sessions: BTreeMap<u64, ReplicatedSession>,
+    /// Sessions by number. A snapshot in progress shares the records, and a change copies the one that it affects.
+    sessions: BTreeMap<u64, Arc<ReplicatedSession>>,
     /// The committed versions of the sessions that have [`uncommitted`] changes. Empty on a follower.
     committed_sessions: BTreeMap<u64, Arc<Session>>,
     departed_sessions: BTreeMap<u64, DepartedSession>,
@@ -165,7 +166,9 @@ impl ShardState {
                 Outcome::Changed
             }
             Command::EraseUnacked { session_number, erased } => {
-                if let Some(resumption) = self.sessions.get_mut(&session_number).and_then(|it| it.resumption.as_mut()) {
+                if let Some(resumption) =
+                    self.sessions.get_mut(&session_number).and_then(|it| Arc::make_mut(it).resumption.as_mut())
+                {
                     resumption.erase(&erased);
                 }
                 Outcome::Changed
@@ -231,7 +234,7 @@ impl ShardState {
     fn update_record(&mut self, key: SessionKey, change: impl FnOnce(&mut ReplicatedSession)) -> Outcome {
         match self.sessions.get_mut(&key.number).filter(|record| record.session.key == key) {
             Some(record) => {
-                change(record);
+                change(Arc::make_mut(record));
                 Outcome::Changed
             }
             None => Outcome::Unknown,
@@ -287,7 +290,7 @@ impl ShardState {
         checkpoint: Bytes,
         login: &[u8],
     ) -> Outcome {
-        let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
+        let Some(record) = self.sessions.get_mut(&key.number).map(Arc::make_mut) else { return Outcome::Unknown };
         let is_repeated_command = record.manager == manager && record.stream == stream;
         if is_repeated_command {
             return Outcome::Resumed { session: record.session.key };
@@ -384,7 +387,7 @@ impl ShardState {
         let is_first_of_account = numbers.is_empty();
         self.jid_index.insert(&record.session.jid, record.session.key.number, is_first_of_account);
         numbers.push(record.session.key.number);
-        self.sessions.insert(record.session.key.number, record);
+        self.sessions.insert(record.session.key.number, Arc::new(record));
     }
 
     fn remove(&mut self, number: u64) -> Option<ReplicatedSession> {
@@ -400,17 +403,17 @@ impl ShardState {
             }
         }
         self.decrement_manager_count(&record.manager);
-        Some(record)
+        Some(Arc::unwrap_or_clone(record))
     }
 
     /// The session in exactly this epoch.
     pub fn record(&self, key: SessionKey) -> Option<&ReplicatedSession> {
-        self.sessions.get(&key.number).filter(|record| record.session.key == key)
+        self.record_by_number(key.number).filter(|record| record.session.key == key)
     }
 
     /// The session in any epoch.
     pub fn record_by_number(&self, number: u64) -> Option<&ReplicatedSession> {
-        self.sessions.get(&number)
+        self.sessions.get(&number).map(Arc::as_ref)
     }
 
     pub fn departed_session(&self, key: SessionKey) -> Option<&DepartedSession> {
@@ -452,17 +455,20 @@ impl ShardState {
             .get(account)
             .into_iter()
             .flatten()
-            .filter_map(|number| self.sessions.get(number))
+            .filter_map(|number| self.record_by_number(*number))
     }
 
     pub fn record_by_jid(&self, jid: &Jid) -> Option<&ReplicatedSession> {
         let numbers = self.session_numbers_by_account.get(jid.bare_str())?;
-        numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
+        numbers
+            .iter()
+            .filter_map(|number| self.record_by_number(*number))
+            .find(|it| it.session.jid.as_str() == jid.as_str())
     }
 
     /// All sessions, in the order of binding.
     pub fn all_records(&self) -> impl Iterator<Item = &ReplicatedSession> {
-        self.sessions.values()
+        self.sessions.values().map(Arc::as_ref)
     }
 
     pub fn len(&self) -> usize {

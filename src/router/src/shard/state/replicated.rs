@@ -13,7 +13,7 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use super::{Command, Outcome, ShardState};
-use crate::raft::{Group, Machine, ProposeError, RestoreError};
+use crate::raft::{Group, Machine, ProposeError, RestoreError, SnapshotEncoder};
 
 /// How many session numbers are reserved for each generation of a shard (quorum recovery starts a new one). Far more
 /// than a shard ever binds.
@@ -36,6 +36,11 @@ impl Machine for ShardMachine {
 
     fn snapshot(&self) -> Bytes {
         self.0.encode()
+    }
+
+    fn capture(&self) -> SnapshotEncoder {
+        let captured = self.0.capture();
+        Box::new(move || captured.encode())
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {

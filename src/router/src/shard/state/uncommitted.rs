@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use vesta_engine::{Session, SessionChange, SessionKey};
 
-use super::{Outcome, ReplicatedSession, ShardState};
+use super::{Outcome, ShardState};
 
 impl ShardState {
     /// Returns the changed session. Pass it to [`ShardState::settle`] once the change is committed or the leadership
     /// has ended.
     pub fn apply_uncommitted(&mut self, key: SessionKey, change: SessionChange) -> Option<Arc<Session>> {
-        let session = &mut self.sessions.get_mut(&key.number).filter(|it| it.session.key == key)?.session;
+        let record = self.sessions.get_mut(&key.number).filter(|it| it.session.key == key)?;
+        let session = &mut Arc::make_mut(record).session;
         self.committed_sessions.entry(key.number).or_insert_with(|| session.clone());
         Arc::make_mut(session).apply(change);
         Some(session.clone())
@@ -30,7 +31,7 @@ impl ShardState {
 
     pub(super) fn discard_uncommitted(&mut self, number: u64) {
         if let Some((committed, record)) = self.committed_sessions.remove(&number).zip(self.sessions.get_mut(&number)) {
-            record.session = committed;
+            Arc::make_mut(record).session = committed;
         }
     }
 
@@ -39,14 +40,9 @@ impl ShardState {
             return Outcome::Unknown;
         };
         // While the session has uncommitted changes, its committed version is in `committed_sessions`.
-        let committed = self.committed_sessions.get_mut(&key.number).unwrap_or(&mut record.session);
+        let committed =
+            self.committed_sessions.get_mut(&key.number).unwrap_or_else(|| &mut Arc::make_mut(record).session);
         Arc::make_mut(committed).apply(change);
         Outcome::Changed
-    }
-
-    /// The committed version of a record, if that differs.
-    pub(super) fn committed_record(&self, record: &ReplicatedSession) -> Option<ReplicatedSession> {
-        let session = self.committed_sessions.get(&record.session.key.number)?.clone();
-        Some(ReplicatedSession { session, ..record.clone() })
     }
 }

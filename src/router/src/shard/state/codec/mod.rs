@@ -21,6 +21,7 @@ use messages::{
     jid, numbers_to_ids, parse_full_jid,
 };
 
+use super::capture::CapturedState;
 use super::{
     Checkpoint, Command, DedupWindowStart, EntityRecords, LEGACY_FLAG_SLOT, Outcome, Redelivery, ShardState,
     UnackedMessages,
@@ -297,31 +298,27 @@ impl Outcome {
     }
 }
 
-impl ShardState {
-    pub fn encode(&self) -> Bytes {
-        // A snapshot must not hold uncommitted changes. `committed_record` is `None` for a session that has none.
-        let records = self
-            .all_records()
-            .map(|it| SessionRecordMessage::from(self.committed_record(it).as_ref().unwrap_or(it)))
-            .collect();
-        let departed_sessions = self.all_departed_sessions().map(DepartedSessionMessage::from).collect();
-        let entities = self
-            .entities()
-            .all_as_changes()
-            .map(|(entity, records)| EntityChangesMessage::new(entity, records))
-            .collect();
-        let DedupWindowStart { previous_advance_at, latest_advance_at } = self.dedup_window_start();
+impl CapturedState {
+    pub(super) fn encode(&self) -> Bytes {
+        let entities = self.entities.all_as_changes();
+        let DedupWindowStart { previous_advance_at, latest_advance_at } = self.dedup_window_start;
         SnapshotMessage {
-            last_session_number: self.last_session_number(),
-            records,
-            departed_sessions,
-            entities,
+            last_session_number: self.last_session_number,
+            records: self.committed_records().map(|record| SessionRecordMessage::from(&*record)).collect(),
+            departed_sessions: self.departed_sessions.iter().map(DepartedSessionMessage::from).collect(),
+            entities: entities.map(|(entity, records)| EntityChangesMessage::new(entity, records)).collect(),
             dedup_window_previous_ms: previous_advance_at.0,
             dedup_window_latest_ms: latest_advance_at.0,
             is_draining: self.is_draining,
         }
         .encode_to_vec()
         .into()
+    }
+}
+
+impl ShardState {
+    pub fn encode(&self) -> Bytes {
+        self.capture().encode()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
