@@ -8,6 +8,8 @@ from promql import quantile, rate, scoped
 CLUSTER = "namespace, job"
 UTILIZATION = "vesta_capacity_utilization_ratio"
 UTILIZATION_MAX = 0.8
+SESSIONS_PER_SHARD_MAX = 40_000
+SHARDS_PER_ROUTER_MIN = 4
 EXPIRY = "vesta_certificate_expiry_timestamp_seconds"
 # Certificates whose renewal is not due yet. Short-lived ones always expire within days.
 FRESH_FROM_ACME = (
@@ -63,6 +65,24 @@ ALERTS = [
         "> 0",
         "10m",
         "{{ $value }} shards would lose their quorum with one more router.",
+    ),
+    Alert(
+        "VestaTooFewShards",
+        "warning",
+        f"sum by ({CLUSTER}) (vesta_router_sessions) / max by ({CLUSTER}) (vesta_cluster_shards) / {SESSIONS_PER_SHARD_MAX}",
+        "> 0.75",
+        "1h",
+        "The shards hold {{ $value | humanizePercentage }} of the sessions that they are sized for.",
+    ),
+    Alert(
+        "VestaTooFewShardsPerRouter",
+        "warning",
+        # Every router of a cluster of three has all shards, whatever their number.
+        f"max by ({CLUSTER}) (vesta_cluster_desired_members * (vesta_cluster_desired_members > bool 3) / vesta_cluster_shards)"
+        f" * {SHARDS_PER_ROUTER_MIN}",
+        "> 0.75",
+        "1h",
+        "The cluster has {{ $value | humanizePercentage }} of the routers that its shards can load evenly.",
     ),
     Alert(
         "VestaClusterSizeMismatch",

@@ -451,9 +451,10 @@ routers:
   replicas: 3
   # -- Allows other numbers. One or two routers survive no failure, and an even number no more than the odd one below it.
   allowAnyCount: false
-  # -- Number of shards. A change reshards the cluster after the routers' rollout, and all clients log in again.
-  # @schema {minimum: 1, maximum: 4096}
-  shards: 64
+  # -- Number of shards. 0 gives a new cluster 256, and leaves a running one as it is. A change to another number reshards
+  # the cluster after the routers' rollout, and all clients log in again.
+  # @schema {minimum: 0, maximum: 4096}
+  shards: 0
   # -- Lets routers read their StatefulSet, so that they hand over their shards when it is scaled down. Creates a Role.
   followStatefulSet: true
   # -- Spreads each shard's replicas over the nodes' zones. Creates a ClusterRole that may `get` nodes.

@@ -14,6 +14,10 @@ def test_routers_follow_the_value():
     assert (settings["shards"], settings["auto_reshard"]) == (128, True)
 
 
+def test_the_default_names_no_number_so_that_an_upgrade_cannot_reshard():
+    assert "shards" not in cluster_settings({})
+
+
 def test_a_change_restarts_the_routers_but_not_the_managers():
     before, after = render(CLUSTER), render(CLUSTER | {"routers": {"shards": 128}})
     assert before["StatefulSet/vesta-router"]["spec"]["template"] != after["StatefulSet/vesta-router"]["spec"]["template"]
@@ -28,6 +32,6 @@ def test_the_previous_image_gets_no_unknown_key():
     assert "auto_reshard" not in cluster_settings({"image": {"tag": "0.1.1"}})
 
 
-@pytest.mark.parametrize("shards", [0, 4097])
+@pytest.mark.parametrize("shards", [-1, 4097])
 def test_a_number_out_of_range_is_refused(shards):
     assert "shards" in refusal(CLUSTER | {"routers": {"shards": shards}})

@@ -64,7 +64,7 @@ def test_config_is_merged_over_the_charts_and_text_stays_text():
     text = 'Say "hi"\n---\n{{ .Values }} \\'
     config = {"cluster": {"rejoin": False}, "modules": {"registration": {"instructions": text}}}
     merged = tomllib.loads(render(CLUSTER | {"config": config})["ConfigMap/vesta-router"]["data"]["vesta.toml"])
-    assert (merged["cluster"]["rejoin"], merged["cluster"]["shards"]) == (False, 64)
+    assert (merged["cluster"]["rejoin"], merged["cluster"]["auto_reshard"]) == (False, True)
     assert merged["modules"]["registration"]["instructions"] == text
 
 

@@ -36,7 +36,7 @@
 {{- end -}}
 
 {{- if eq $component "router" -}}
-  {{- $_ := set $cluster "shards" (int $v.routers.shards) -}}
+  {{- with int $v.routers.shards }}{{ $_ := set $cluster "shards" . }}{{ end -}}
   {{- if not (include "vesta.isPreviousImage" $root) }}{{ $_ := set $cluster "auto_reshard" true }}{{ end -}}
   {{- $_ := set $cluster "rejoin" true -}}
   {{- $_ := set $cluster "auto_recover" (or $v.routers.autoRecover (not $v.routers.persistence.enabled)) -}}

@@ -3,6 +3,17 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The configured number of shards that gives a new cluster the default, and leaves a running one as it is. So a change
+/// of the default reshards nothing.
+pub const AUTOMATIC_SHARD_COUNT: u32 = 0;
+/// Serves ten million sessions.
+const DEFAULT_SHARD_COUNT: u32 = 256;
+
+/// The number of shards that a new cluster gets with the `configured` one.
+pub fn initial_shard_count(configured: u32) -> u32 {
+    if configured == AUTOMATIC_SHARD_COUNT { DEFAULT_SHARD_COUNT } else { configured }
+}
+
 /// A router's configuration.
 #[derive(Clone, Debug)]
 pub struct RouterConfig {
@@ -15,7 +26,7 @@ pub struct RouterConfig {
     pub join_addresses: Vec<String>,
     /// The router's zone, or empty for none. A shard's voters are distributed across zones.
     pub zone: String,
-    /// The number of shards of a new cluster.
+    /// The number of shards of a new cluster, or [`AUTOMATIC_SHARD_COUNT`].
     pub shard_count: u32,
     /// Whether the cluster is resharded when `shard_count` has changed on all routers.
     pub auto_reshard: bool,

@@ -347,6 +347,22 @@ async fn slow_configuration_reshards_only_when_it_changes() {
 }
 
 #[tokio::test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
+async fn slow_default_number_keeps_the_shards_of_a_running_cluster() {
+    let mut cluster = Cluster::start().await;
+    let has_logged = |cluster: &Cluster, text| cluster.routers.iter().any(|it| it.process.read_log().contains(text));
+    restart_routers(&mut cluster, 8, true).await;
+    poll_until("agreement", async || has_logged(&cluster, "agree on cluster.shards").then_some(())).await;
+
+    restart_routers(&mut cluster, 0, true).await;
+    poll_until("the default", async || has_logged(&cluster, "cluster.shards is not set").then_some(())).await;
+    wait_for_shards(&cluster.routers[0], 8).await;
+
+    restart_routers(&mut cluster, 4, true).await;
+    wait_for_shards(&cluster.routers[0], 4).await;
+}
+
+#[tokio::test]
 #[ignore = "uses a release's binary; needs PostgreSQL: tests/run --full upgrade"]
 async fn cluster_survives_a_rolling_upgrade_and_reshards_only_afterwards() {
     let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");

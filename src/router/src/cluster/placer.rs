@@ -17,6 +17,7 @@ use vesta_wire::{NodeId, ShardId};
 
 use super::{leaders, resharding, rollback, shards};
 use crate::clock;
+use crate::config::initial_shard_count;
 use crate::meta::layout::Phase;
 use crate::meta::plan::{self, ClusterView, Member, ShardReplicas, Step};
 use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, MetaState, RouterEntry};
@@ -85,8 +86,8 @@ async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterI
         protocol_version: PROTOCOL_VERSION,
     };
     let generation = router.store.next_generation().await.map_err(|error| error.to_string())?;
-    let command =
-        MetaCommand::Bootstrap { cluster, generation, shard_count: router.config.shard_count, bootstrap_node };
+    let shard_count = initial_shard_count(router.config.shard_count);
+    let command = MetaCommand::Bootstrap { cluster, generation, shard_count, bootstrap_node };
     propose(meta, &command).await.map(drop).map_err(|error| error.to_string())
 }
 

@@ -30,6 +30,7 @@ use vesta_wire::cluster::{DrainReply, DrainRequest};
 use vesta_wire::{ShardId, levels};
 
 use super::leaders;
+use crate::config::AUTOMATIC_SHARD_COUNT;
 use crate::meta::layout::{LayoutCommand, Phase};
 use crate::meta::state::{MetaCommand, MetaOutcome, MetaState};
 use crate::meta::{self, MetaMachine, plan};
@@ -218,7 +219,11 @@ pub(super) async fn follow_configuration(router: Arc<Router>) {
 async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) -> Result<()> {
     let state = meta.read(|machine| machine.0.clone());
     let configured = router.config.shard_count;
+    let is_automatic = configured == AUTOMATIC_SHARD_COUNT;
     check_versions(router, &state)?;
+    if is_automatic && state.feature_level() < levels::AUTOMATIC_SHARD_COUNT {
+        return Err(unavailable_error("not all routers are upgraded"));
+    }
     for other in router.other_routers().into_iter().filter(|other| state.is_staying(other.node)) {
         let identity = router.dialers.cluster.identify(&other.address).await;
         let agrees_and_is_ready =
@@ -230,6 +235,10 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
     check_health(router, &state).await?;
     commit(meta, LayoutCommand::Configure(configured)).await?;
     let shards = state.shard_count();
+    if is_automatic {
+        tracing::info!(shards, "cluster.shards is not set, so the cluster keeps its number of shards");
+        return Ok(());
+    }
     // The first agreed number is only recorded. Resharding follows a later change of that number.
     if state.layout().configured_count.is_none() && configured != shards {
         tracing::warn!(

@@ -5,6 +5,7 @@ use vesta_wire::NodeId;
 use vesta_wire::raft::GroupId;
 
 use super::state::{MetaOutcome, MetaState, Placement};
+use crate::config::AUTOMATIC_SHARD_COUNT;
 
 /// The replicated state of resharding.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -115,7 +116,7 @@ impl MetaState {
             LayoutCommand::Configure(count) => {
                 let previous_count = self.layout.configured_count.replace(count);
                 let has_changed = previous_count.is_some_and(|previous| previous != count);
-                if !has_changed {
+                if !has_changed || count == AUTOMATIC_SHARD_COUNT {
                     return MetaOutcome::Done;
                 }
                 count
@@ -201,6 +202,19 @@ mod tests {
         for (count, phase) in [(64, None), (64, None), (4, None), (8, Some(Phase::Draining))] {
             assert!(apply(&mut state, Configure(count)));
             assert_eq!(state.resharding_phase(), phase);
+        }
+    }
+
+    #[test]
+    fn automatic_count_keeps_the_shards_until_a_number_is_configured() {
+        for before in [vec![], vec![Configure(4)]] {
+            let mut state = bootstrapped_state();
+            for command in before.into_iter().chain([Configure(AUTOMATIC_SHARD_COUNT)]) {
+                assert!(apply(&mut state, command));
+                assert_eq!(state.resharding_phase(), None);
+            }
+            assert!(apply(&mut state, Configure(8)));
+            assert_eq!(state.resharding_phase(), Some(Phase::Draining));
         }
     }
 

@@ -231,13 +231,18 @@ pub(super) fn prepare_domain(key: &'static str, value: &str, domain: &str) -> Re
 }
 
 /// Checks the constraints that the types cannot express.
-pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
+pub(super) fn validate(settings: Settings) -> Result<Settings, ConfigError> {
+    validate_change(settings, None)
+}
+
+/// Like [`validate`], but skips the hosts that are the same in the configuration `valid`.
+pub(super) fn validate_change(mut settings: Settings, valid: Option<&Settings>) -> Result<Settings, ConfigError> {
     validate_basics(&settings)?;
     validate_database_urls(&mut settings)?;
     if settings.name.as_ref().is_some_and(|name| name.trim().is_empty()) {
         settings.name = None;
     }
-    validate_hosts(&mut settings)?;
+    super::hosts::validate(&mut settings, valid)?;
     super::web::validate(&mut settings)?;
     settings.account_pages.validate()?;
     validate_smtp(&settings)?;
@@ -248,8 +253,8 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     super::extensions::validate_config(&settings)?;
     validate_administration(&settings)?;
     settings.console.validate()?;
-    if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
-        let reason = format!("must be 1 to {SHARDS_MAX}; 64 is recommended");
+    if settings.cluster.shards > SHARDS_MAX {
+        let reason = format!("must be 1 to {SHARDS_MAX}, or 0 for the default");
         return Err(ConfigError::Invalid { key: "cluster.shards", reason });
     }
     validate_limits(&settings)?;
@@ -285,29 +290,6 @@ fn validate_database_urls(settings: &mut Settings) -> Result<(), ConfigError> {
     }
     if settings.redis.url_file.is_some() && settings.redis.url.is_some() {
         return invalid("redis.url_file", "set either redis.url or redis.url_file".into());
-    }
-    Ok(())
-}
-
-/// Normalizes the hosts' domains, and checks each host's certificate, modules and authentication.
-fn validate_hosts(settings: &mut Settings) -> Result<(), ConfigError> {
-    let mut seen = std::collections::BTreeSet::new();
-    for host in &mut settings.hosts {
-        host.domain = prepare_domain("hosts.domain", &host.domain, &host.domain)?;
-        if !seen.insert(host.domain.clone()) {
-            return invalid("hosts.domain", format!("{} is listed twice", host.domain));
-        }
-        if host.certificate.is_some() != host.key.is_some() {
-            let text = format!("{}: set both `certificate` and `key`, or neither", host.domain);
-            return invalid("hosts.certificate", text);
-        }
-        let upload = host_modules_config(&settings.modules, host)?.upload;
-        if !upload.url.is_empty() {
-            super::web::parse_base_url("modules.upload.url", &upload.url)?;
-        }
-    }
-    for host in &settings.hosts {
-        super::authentication::Authentication::for_host(settings, host)?.validate(&host.domain)?;
     }
     Ok(())
 }

@@ -140,11 +140,33 @@ pub struct Host {
     /// Overrides keys of `[modules]` for this host.
     #[schemars(with = "Option<BTreeMap<String, BTreeMap<String, String>>>")]
     pub modules: Option<toml::Table>,
+    /// Certificates of subdomains, such as the room service. Any other subdomain uses this host's certificate.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub subdomain_certificates: Vec<SubdomainCertificate>,
+}
+
+/// The certificate of a virtual host's subdomain.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SubdomainCertificate {
+    /// The subdomain in full, such as `rooms.example.com`.
+    pub domain: String,
+    /// PEM file with the certificate, followed by its chain. Reloaded when it changes.
+    pub certificate: PathBuf,
+    /// PEM file with the certificate's private key.
+    pub key: PathBuf,
 }
 
 impl Default for Host {
     fn default() -> Self {
-        Self { domain: "localhost".into(), certificate: None, key: None, authentication: None, modules: None }
+        Self {
+            domain: "localhost".into(),
+            certificate: None,
+            key: None,
+            authentication: None,
+            modules: None,
+            subdomain_certificates: Vec::new(),
+        }
     }
 }
 
@@ -429,8 +451,8 @@ pub struct Cluster {
     /// only after no router of that cluster has responded or used the database for 20 s. Stored data is kept, and
     /// clients log in again. Routers with Raft data take over another cluster's database after the same silence.
     pub auto_recover: bool,
-    /// Number of shards of a new cluster. `vesta ctl cluster reshard` changes that of a running one. `vesta serve`
-    /// ignores it and uses two per core, from 4 to 64.
+    /// Number of shards of a new cluster. 0 means 256, and never changes a running cluster; `vesta ctl cluster reshard`
+    /// does. `vesta serve` ignores it and uses two per core, from 4 to 64.
     pub shards: u32,
     /// Reshard the cluster when `shards` has changed on all routers, which ends all sessions. The first value that the
     /// cluster sees changes nothing. The Helm chart sets this.
@@ -464,7 +486,7 @@ impl Default for Cluster {
             zone: String::new(),
             rejoin: false,
             auto_recover: false,
-            shards: 64,
+            shards: vesta_router::config::AUTOMATIC_SHARD_COUNT,
             auto_reshard: false,
             manager_timeout: Period::from_secs(5),
             shard_recovery_timeout: Period::from_secs(60),

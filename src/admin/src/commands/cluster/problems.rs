@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_engine::StoreError;
+use vesta_wire::administration::ClusterStatus;
 
 use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, CommandSet, Input, Registry, text_of};
@@ -53,6 +54,7 @@ enum Kind {
     DatabaseWorker,
     RouterNotReady,
     ManagerLost,
+    TooFewShards,
     CertificateExpiring,
     CertificateOrder,
     BackupOverdue,
@@ -133,6 +135,9 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
         let name: String = group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string());
         problems.push(Kind::ShardWithoutLeader.of(name, NO_DETAIL));
     }
+    if !call.router.config.is_single_node() && has_too_few_shards(&status) {
+        problems.push(Kind::TooFewShards.of(NO_SUBJECT, NO_DETAIL));
+    }
     for router in status.routers {
         if !router.reachable {
             problems.push(Kind::RouterUnreachable.of(router.name, NO_DETAIL));
@@ -154,6 +159,19 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
         problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, NO_DETAIL)));
     }
     Ok(problems)
+}
+
+/// Whether the cluster has used three quarters of its shards' capacity for sessions or for routers, as in the alerts
+/// `VestaTooFewShards` and `VestaTooFewShardsPerRouter`.
+fn has_too_few_shards(status: &ClusterStatus) -> bool {
+    const SESSIONS_PER_SHARD_MAX: u64 = 30_000;
+    const ROUTERS_PER_SHARD_MAX: f64 = 0.75 / 4.0;
+    let shard_count = status.groups.iter().filter(|group| group.shard.is_some()).count();
+    let is_any_shard_full = status.groups.iter().any(|group| group.session_count > Some(SESSIONS_PER_SHARD_MAX));
+    let router_count = status.routers.iter().filter(|router| !router.is_leaving).count();
+    // Every router of a cluster of three has all shards, whatever their number.
+    let has_too_many_routers = router_count > 3 && router_count as f64 > ROUTERS_PER_SHARD_MAX * shard_count as f64;
+    is_any_shard_full || has_too_many_routers
 }
 
 /// Reports too many failed or slow messages or logins.

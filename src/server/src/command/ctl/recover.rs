@@ -31,7 +31,7 @@ pub async fn run(config: Option<&Path>, data: &Path, is_confirmed: bool) -> Resu
     output::print_text(format_args!("{RECOVERY_EXPLANATION}\n"));
     output::print_error_line(format_args!(
         "The new cluster gets {} shards. If the old one was resharded, check cluster.shards before you start this router.",
-        settings.cluster.shards
+        vesta_router::config::initial_shard_count(settings.cluster.shards)
     ));
     if !is_confirmed {
         ask_for_confirmation()?;
