@@ -17,7 +17,7 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, DiscoItem, Flow, Hook, Hooks, IqAnswer, Order, Signal};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::rename::Rename;
-use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::service::{AccountReference, Service, is_service_itself};
 use vesta_xmpp::jid::unescape_local;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info};
@@ -453,6 +453,11 @@ impl Service for UserSearch {
 
     async fn administer(&self, _: &mut Context<'_>, _: &Arc<Envelope>) -> IqAnswer {
         Err(Condition::ServiceUnavailable.into())
+    }
+
+    /// A host's search lists only that host's accounts.
+    fn references_to(&self, _: &BareJid) -> Option<Vec<AccountReference>> {
+        Some(Vec::new())
     }
 
     async fn account_removed(&self, context: &Context<'_>, _: &str) -> Result<(), AccountError> {

@@ -95,6 +95,23 @@ pub trait Service: Send + Sync + 'static {
     /// # Errors
     /// The revocation failed, so the account may still have some rights.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError>;
+
+    /// The ways in which this service's entities can refer to an account of another virtual host. If none of them does,
+    /// [`Service::account_removed`] is not called for that account, so that a removal's cost does not follow the number
+    /// of hosts. With `None`, it is always called.
+    fn references_to(&self, _account: &BareJid) -> Option<Vec<AccountReference>> {
+        None
+    }
+}
+
+/// A way in which a service entity's stored values refer to an account.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum AccountReference {
+    /// A value has this key.
+    Key(String),
+    /// A value whose key has this prefix contains the account's address.
+    InValue(&'static str),
 }
 
 /// Operations on the entity, such as a room, whose event is being handled.

@@ -6,6 +6,7 @@
 
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
+use vesta_xmpp::BareJid;
 
 use super::requests::Forget;
 use super::room::{affiliation_key, creator_key, is_ban};
@@ -14,17 +15,22 @@ use super::subscription::subscription_key;
 /// The number of rooms per database query.
 const PAGE_SIZE: u32 = 256;
 
+/// The keys under which a room refers to an account.
+pub(super) fn keys_of(account: &BareJid, has_subscriptions: bool) -> Vec<String> {
+    let mut keys = vec![affiliation_key(account), creator_key(account)];
+    if has_subscriptions {
+        keys.push(subscription_key(account));
+    }
+    keys
+}
+
 /// Asks every room under `domain` that refers to the account to remove those references.
 pub(super) async fn revoke_account_in_rooms(
     context: &Context<'_>,
     domain: &str,
     has_subscriptions: bool,
 ) -> Result<(), AccountError> {
-    let account = &context.account.jid;
-    let mut keys = vec![affiliation_key(account), creator_key(account)];
-    if has_subscriptions {
-        keys.push(subscription_key(account));
-    }
+    let keys = keys_of(&context.account.jid, has_subscriptions);
     for pass in [Pass::Revoke, Pass::Verify] {
         for key in &keys {
             visit_rooms_with_key(context, domain, key, pass).await?;

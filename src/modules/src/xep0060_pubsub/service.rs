@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::service::{AccountReference, Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::{DeliveryClass, StoreError};
 use vesta_xmpp::payload::disco::{Identity, Info, Item, Items};
@@ -124,6 +124,10 @@ impl Service for Pubsub {
         };
         send_notifications(context, &from, &notifications);
         answer.map_err(|refusal| refusal.explain(context))
+    }
+
+    fn references_to(&self, account: &BareJid) -> Option<Vec<AccountReference>> {
+        Some([member_key(account), creator_key(account)].map(AccountReference::Key).into())
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use vesta_engine::hooks::{AccountError, Context, Hooks, IqAnswer, Privilege};
 use vesta_engine::login::CredentialGeneration;
-use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::service::{AccountReference, Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError, Timestamp};
@@ -281,6 +281,10 @@ impl Service for Invitations {
                     .await
             }
         }
+    }
+
+    fn references_to(&self, _: &BareJid) -> Option<Vec<AccountReference>> {
+        Some(vec![AccountReference::InValue(KEY_PREFIX)])
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

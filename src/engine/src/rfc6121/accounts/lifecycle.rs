@@ -17,6 +17,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, PresenceType, Secret, StanzaType, StreamError};
 
 use super::revocation::RevocationCause;
+use super::services::notify_services;
 use super::{grants, revocation};
 use crate::api::groups;
 use crate::api::hooks::{AccountCreated, AccountError, AccountRemoved, Context, Flow, Hook, Timer};
@@ -279,13 +280,6 @@ pub(super) async fn is_name_listed(context: &mut Context<'_>) -> Result<bool, Ac
 async fn notify_name_guards(context: &Context<'_>) -> Result<(), AccountError> {
     for guard in &context.hooks.name_guards {
         guard.release(&context.account.jid).await?;
-    }
-    Ok(())
-}
-
-async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
-    for (domain, hosted_service) in context.services {
-        hosted_service.service.account_removed(context, domain).await?;
     }
     Ok(())
 }

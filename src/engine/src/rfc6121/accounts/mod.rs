@@ -14,6 +14,7 @@
 //! | `kerberos` | whether a Kerberos principal may use the account of its name |
 //! | `devices` | an account's clients, and their FAST tokens |
 //! | [`grants`] | revokes what others have granted to a removed account |
+//! | `services` | reports a removal to the services that may refer to the account |
 //! | `renaming` | the shard leaders' steps of a rename |
 //! | [`admin_requests`], `admin_handler` | administrators' requests to an account, and their handler |
 
@@ -31,6 +32,7 @@ mod ownership;
 mod provisioning;
 mod renaming;
 pub(crate) mod revocation;
+mod services;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verification;

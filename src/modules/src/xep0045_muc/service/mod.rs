@@ -36,10 +36,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::replay::Replay;
-use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::service::{AccountReference, Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaType};
 
 use self::effects::{apply_effects, send_answer};
 use crate::xep0045_muc::messages::without_muc_user;
@@ -119,6 +119,11 @@ impl Service for MucService {
 
     fn replay(&self) -> Option<Replay> {
         Some(Replay { filter: without_muc_user, module: "muc" })
+    }
+
+    fn references_to(&self, account: &BareJid) -> Option<Vec<AccountReference>> {
+        let keys = removal::keys_of(account, self.subscriptions.enabled);
+        Some(keys.into_iter().map(AccountReference::Key).collect())
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

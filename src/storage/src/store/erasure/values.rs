@@ -5,6 +5,8 @@
 //! free text, so a word in them that SQL cannot normalize is listed under the empty name, which every search of
 //! properties includes.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
@@ -73,6 +75,24 @@ impl SqlStore {
                    FROM value_mentions m WHERE m.name = $1 AND m.key > 'invitation:' AND m.key < 'invitation;' AND m.account || '' = $2";
         let rows = self.reader.fetch_rows(sql, &[indexed_name(account).into(), Value::Jid(owner)]).await?;
         rows.iter().map(|row| Ok((row.text("key")?, row.bytes("value")?.into()))).collect()
+    }
+
+    /// The domains of the owners for which [`SqlStore::find_mentioning_values`] finds a value, if `prefix` is indexed.
+    pub(crate) async fn find_mentioning_domains(
+        &self,
+        prefix: &str,
+        account: &BareJid,
+    ) -> Result<Option<BTreeSet<String>>, StoreError> {
+        if prefix != INDEXED_PREFIX {
+            return Ok(None);
+        }
+        let sql = "SELECT DISTINCT account || '' AS account FROM value_mentions \
+                   WHERE name = $1 AND key > 'invitation:' AND key < 'invitation;'";
+        let mut domains = BTreeSet::new();
+        for row in self.reader.fetch_rows(sql, &[indexed_name(account).into()]).await? {
+            domains.insert(read_account_jid(&row)?.domain().to_owned());
+        }
+        Ok(Some(domains))
     }
 
     /// Scans all values under `key`, and returns the owners of those that contain `text`.
