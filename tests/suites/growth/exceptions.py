@@ -42,6 +42,12 @@ UNMEASURED = {
     ),
 }
 
+OF_SESSIONS = {
+    **dict.fromkeys(["message.broadcast", "message.motd"], "addresses every session"),
+    **dict.fromkeys(["start", "takeover"], "takes over the sessions of the router's shards"),
+    "job usage-counts": "records once a day that each account with a session is active",
+}
+
 # Measured operations that may grow, by dimension.
 MAY_GROW = {
     "accounts": {
@@ -52,19 +58,25 @@ MAY_GROW = {
         "job storage-measurement": "sums the size of all stored data, once a day",
         "job file-scan": "compares all stored files with their records, once a week",
     },
-    "domains": {},
-    "sessions": {},
-    "sleeping_phones": {},
-    "shards": {},
+    "domains": {
+        "message.broadcast": "addresses every domain",
+        "message.motd": "is stored for every domain",
+        "job statistics": "writes each domain's figures of the day",
+        "job storage-measurement": "measures each domain's stored data, once a day",
+        "start": "builds every domain's modules",
+    },
+    "sessions": OF_SESSIONS,
+    "sleeping_phones": OF_SESSIONS,
+    "shards": dict.fromkeys(["start", "takeover"], "elects a leader for each shard of the router"),
 }
 
-# What one more of a dimension may hold on a node. Memory is in bytes.
+# What each further unit of a dimension may hold on a node. Memory is in bytes.
 BUDGETS = {
     "accounts": {},
-    "domains": {},
-    "sessions": {},
-    "sleeping_phones": {},
-    "shards": {},
+    "domains": {"memory": 128 << 10},
+    "sessions": {"memory": 32 << 10, "tasks": 1, "descriptors": 1},
+    "sleeping_phones": {"memory": 16 << 10},
+    "shards": {"memory": 256 << 10, "tasks": 12},
 }
 
 # The tables that the soak fills for good, with the most rows for one of its days.

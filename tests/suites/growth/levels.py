@@ -12,7 +12,7 @@ TENANT = r"tenant\d+\.invalid"
 COUNT_ROWS = r"""
 SELECT format('SELECT %L, count(*) FROM %s', relname, oid::regclass) FROM pg_class
 WHERE relnamespace = current_schema()::regnamespace AND relkind IN ('r', 'p') AND NOT relispartition \gexec
-SELECT 'pg_class', count(*) FROM pg_class;
+SELECT 'tables and partitions', count(*) FROM pg_class WHERE relkind = 'r';
 """
 
 
