@@ -1,5 +1,5 @@
-//! The steps by which a group of all accounts becomes a [rule](crate::groups::membership), or a list again. Each runs on
-//! the group's shard and checks the group's mark, because an administrator may have changed it since the step was
+//! The steps by which a group of all accounts becomes a [rule](crate::groups::membership), or a list again. Each runs
+//! on the group's shard and checks the group's mark, because an administrator may have changed it since the step was
 //! requested.
 
 use vesta_engine::hooks::Context;

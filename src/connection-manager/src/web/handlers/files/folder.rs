@@ -1,5 +1,5 @@
-//! Sweeps one account's folder. The leader of the folder's shard says which files must stay, and the manager deletes the
-//! others.
+//! Sweeps one account's folder. The leader of the folder's shard says which files must stay, and the manager deletes
+//! the others.
 
 use std::collections::HashSet;
 use std::time::Duration;
