@@ -93,6 +93,22 @@ groups:
     annotations:
       summary: '{{ $value }} shards would lose their quorum with one more router.'
       runbook_url: RUNBOOKS#vestaquorumatrisk
+  - alert: VestaTooFewShards
+    expr: (sum by (namespace, job) (vesta_router_sessions{SELECTOR}) / max by (namespace, job) (vesta_cluster_shards{SELECTOR}) / 40000) > 0.75
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: The shards hold {{ $value | humanizePercentage }} of the sessions that they are sized for.
+      runbook_url: RUNBOOKS#vestatoofewshards
+  - alert: VestaTooFewShardsPerRouter
+    expr: (max by (namespace, job) (vesta_cluster_desired_members{SELECTOR} * (vesta_cluster_desired_members{SELECTOR} > bool 3) / vesta_cluster_shards{SELECTOR}) * 4) > 0.75
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: The cluster has {{ $value | humanizePercentage }} of the routers that its shards can load evenly.
+      runbook_url: RUNBOOKS#vestatoofewshardsperrouter
   - alert: VestaClusterSizeMismatch
     expr: (max by (namespace, job) (abs(vesta_cluster_desired_members{SELECTOR} - ignoring (state) vesta_cluster_members{SELECTOR,state="reachable"}))) > 0
     for: 15m

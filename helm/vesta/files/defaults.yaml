@@ -155,7 +155,7 @@ managers.resources: {"since": "0.1.1", "default": {"requests": {"cpu": "250m", "
 managers.scheduling: {"since": "0.1.1", "default": {}}
 routers.replicas: {"since": "0.1.1", "default": 3}
 routers.allowAnyCount: {"since": "0.1.1", "default": false}
-routers.shards: {"since": "0.1.1", "default": 64}
+routers.shards: {"since": "0.1.1", "default": 0}
 routers.followStatefulSet: {"since": "0.1.1", "default": true}
 routers.zoneAware: {"since": "0.1.1", "default": false}
 routers.autoRecover: {"since": "0.1.1", "default": false}
