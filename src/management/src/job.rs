@@ -43,7 +43,7 @@ impl Declarations {
 
     /// Like [`Declarations::define_job`], but runs the job only where it has work, so that an idle host costs nothing.
     /// Every router calls `find_due` once per interval. It returns the domains of hosts or of their services, which it
-    /// should find with one query for all hosts, such as [`domains_with_value`](vesta_engine::Store::domains_with_value).
+    /// should find with one query for all hosts, such as `Store::domains_with_value`.
     pub fn define_due_job<D, F, E: Into<crate::Error> + 'static>(
         &mut self,
         module: &'static str,
