@@ -11,6 +11,7 @@ pub(crate) mod erasure;
 mod groups;
 mod inbox_index;
 mod load;
+mod login_appender;
 pub(crate) mod message_holders;
 pub(crate) mod partitions;
 mod port;

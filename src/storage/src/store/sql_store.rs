@@ -23,7 +23,7 @@ use crate::statements::account_reads::AccountReads;
 use crate::statements::message_store::cutoffs::Cutoffs;
 use crate::statements::message_store::prune::Pruner;
 use crate::statements::verifiers::SELECT_VERIFIER;
-use crate::store::administration::login_attempts::LoginAppender;
+use crate::store::login_appender::LoginAppender;
 use crate::writes::checkpoint;
 use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
 use crate::writes::queue::{ByteBudget, WriteQueue};

@@ -9,13 +9,11 @@
 
 use std::ops::Range;
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
-use parking_lot::Mutex;
 use tracing::{debug, warn};
 use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
-use vesta_xmpp::hash::digest128;
 
 use super::logins::{HOUR_MS, StoredLogin, input_columns, input_values};
 use crate::database::{BulkStatement, Database, Profile, Row};
@@ -25,10 +23,6 @@ use crate::store::SqlStore;
 /// GIN supports only bitmap scans.
 const BY_OWNER: Profile = Profile { settings: &[("enable_bitmapscan", "on")], ..Profile::DEFAULT };
 
-/// How many rows a router appends for one account before [`RowCounts`] restart.
-const ROWS_PER_ACCOUNT_MAX: u8 = 30;
-const COUNTERS: usize = 1 << 16;
-
 static APPEND_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "INSERT INTO login_attempts (owner, address, method, outcome, attempts, last_at, was_delayed, generation) \
                SELECT number, address, method, outcome, attempts, last_at, was_delayed, generation FROM rows, \
@@ -36,41 +30,6 @@ static APPEND_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
                WHERE (SELECT created_at FROM accounts WHERE account = name) <= last_at";
     BulkStatement::new(&input_columns(), sql)
 });
-
-/// What a router remembers between batches.
-#[derive(Default)]
-pub(crate) struct LoginAppender {
-    counts: Mutex<RowCounts>,
-    /// Whether the last attempt to add a partition has failed.
-    lacks_partition: AtomicBool,
-}
-
-/// Counts the rows of each account in constant memory. Accounts with the same hash share a counter. The counts restart
-/// each hour, and after as many rows as there are counters.
-#[derive(Default)]
-struct RowCounts {
-    by_hash: Vec<u8>,
-    total: usize,
-    hour: u64,
-}
-
-impl RowCounts {
-    /// Counts a row, and returns whether it may be appended.
-    fn admit(&mut self, login: &StoredLogin) -> bool {
-        let hour = login.last_at / HOUR_MS;
-        if self.by_hash.is_empty() || self.total >= COUNTERS || hour > self.hour {
-            *self = Self { by_hash: vec![0; COUNTERS], total: 0, hour };
-        }
-        let hash = digest128(&[login.account.as_bytes()]) as usize;
-        let count = &mut self.by_hash[hash % COUNTERS];
-        if *count >= ROWS_PER_ACCOUNT_MAX {
-            return false;
-        }
-        *count += 1;
-        self.total += 1;
-        true
-    }
-}
 
 impl SqlStore {
     /// Divides attempts into those to append, and those for `login_history`.
@@ -89,7 +48,9 @@ impl SqlStore {
         }
         let has_partition = |login: &StoredLogin| partitions.iter().any(|times| times.contains(&login.last_at));
         let mut counts = self.login_appender.counts.lock();
-        Ok(logins.iter().partition(|login| has_partition(login) && counts.admit(login)))
+        Ok(logins
+            .iter()
+            .partition(|login| has_partition(login) && counts.admit(&login.account, login.last_at / HOUR_MS)))
     }
 
     pub(super) async fn append_logins(&self, logins: &[&StoredLogin]) -> Result<(), StoreError> {
