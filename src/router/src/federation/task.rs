@@ -44,6 +44,8 @@ const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 const INHERITED_STREAM_GRACE: Duration = Duration::from_secs(1);
 /// Replaces `INHERITED_STREAM_GRACE` if the database shows that the queue was in use.
 const INHERITED_QUEUE_GRACE: Duration = Duration::from_secs(5);
+/// How long after a router's start the managers may still lack a link to it. They redial at least every three seconds.
+const MANAGER_REDIAL_GRACE: Duration = Duration::from_secs(4);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(5);
 /// How long attempts to connect must have failed before the stanzas that are not stored bounce. It covers a restart of
@@ -246,7 +248,9 @@ impl QueueTask {
     /// Whether a stream that the previous leader served may yet poll this one.
     pub(super) fn awaits_inherited_stream(&self) -> bool {
         let grace = if self.has_stored_queue { INHERITED_QUEUE_GRACE } else { INHERITED_STREAM_GRACE };
-        !self.router().config.is_single_node() && clock::monotonic_now() < self.leader.quorum_held_since() + grace
+        let grace_end = self.leader.quorum_held_since() + grace;
+        let managers_linked_at = self.router().started_at + MANAGER_REDIAL_GRACE;
+        !self.router().config.is_single_node() && clock::monotonic_now() < grace_end.max(managers_linked_at)
     }
 
     /// Whether attempts to connect have failed for so long that only the journal keeps stanzas.

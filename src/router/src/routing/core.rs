@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
@@ -24,6 +25,7 @@ use super::lanes::Lanes;
 use super::leaders::LeaderTable;
 use super::manager_registry::ManagerRegistry;
 use super::managers::ManagerHandle;
+use crate::clock;
 use crate::config::RouterConfig;
 use crate::inspection::Inspection;
 use crate::meta::MetaMachine;
@@ -104,6 +106,7 @@ pub struct RouterCore {
     pub(crate) peer_dial_permits: Pool<String>,
     /// One permit per batch of unacked stanzas that a draining shard is storing.
     pub(crate) drain_permits: Semaphore,
+    pub(crate) started_at: Instant,
 }
 
 impl RouterCore {
@@ -127,6 +130,7 @@ impl RouterCore {
             leaders: LeaderTable::default(),
             peer_dial_permits: Pool::new(DIAL_BUDGET),
             drain_permits: Semaphore::new(DRAIN_BATCHES_MAX),
+            started_at: clock::monotonic_now(),
         })
     }
 
