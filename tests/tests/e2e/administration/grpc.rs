@@ -11,7 +11,7 @@ use crate::fixtures::ctl_json;
 
 async fn connect(server: &SingleServer) -> AdministrationClient {
     let socket = AdministrationAddress::Socket(server.endpoints.admin_data_directory.join("administration.sock"));
-    AdministrationClient::connect(&socket, &Security::PlainText).await.unwrap()
+    AdministrationClient::connect(&socket, &Security::PlainText).await.expect("the socket accepts")
 }
 
 #[tokio::test]

@@ -7,11 +7,12 @@ use serde_json::Value;
 use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
 use vesta_tests::http;
 
-use super::site::TENANT;
 use crate::fixtures::{ctl_json, run_ctl, wait_until};
 
 /// More than the 100 that have series of their own.
 const MANY_HOSTS: usize = 150;
+/// No other host's certificate covers it, so it gets its own.
+const TENANT: &str = "tenant.example";
 
 fn options(host_count: usize) -> Options {
     let mut options = Options::with_hosts((1..host_count).map(|number| format!("t{number}.vesta.example")));
@@ -60,9 +61,11 @@ async fn statements_by_job(server: &SingleServer) -> BTreeMap<String, f64> {
 }
 
 #[tokio::test]
-async fn no_job_sends_a_statement_for_each_domain() {
+async fn only_the_storage_measurement_sends_statements_for_each_domain() {
     let few = statements_by_job(&SingleServer::start_with(&options(2)).await).await;
     let mut many = statements_by_job(&SingleServer::start_with(&options(MANY_HOSTS)).await).await;
+    // This daily job measures the storage of each domain separately.
+    many.remove("storage-measurement");
     many.retain(|name, count| *count - few[name] > MANY_HOSTS as f64 / 2.0);
     assert!(many.is_empty(), "{many:?} with many domains, and {few:?} with few");
 }
