@@ -23,7 +23,7 @@ ACTIONS = {
     *["certificate.upload", "logo.upload", "totp.enable", "group.delegate-name", "pubsub.affiliation-node", "role.grant"],
     *["room.affiliation-member-room-task", "room.affiliation-room-task", "room.group-affiliation-group"],
     *["room.group-affiliation-group-room-task", "room.group-affiliation-room"],
-    *["domain.isolate-name", "domain.suspend-name"],
+    *["certificate.upload-parent", "domain.isolate-name", "domain.suspend-name"],
     *["stanzas.trace-account", "stanzas.trace-account-duration"],
     *["user.lock-account", "user.passwd-account", "user.set-contact-account"],
 }
