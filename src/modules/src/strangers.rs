@@ -138,7 +138,7 @@ fn strip_text(stanza: &mut Envelope, mut user: User) {
     stanza.flags.0 &= !(Flags::BODY | Flags::SUBJECT).0;
 }
 
-/// Whether one of the account's sessions has sent presence to this user or room.
+/// Whether one of the account's sessions has sent presence to this room, or to any owner of this name.
 pub(crate) fn has_directed_presence(context: &Context<'_>, peer: &Jid) -> bool {
     context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == peer.bare_str())
 }
@@ -153,7 +153,7 @@ impl StrangerFilter {
         if is_own_server
             || is_allowed
             || sender.bare_str() == context.account.jid.as_str()
-            || has_directed_presence(context, sender)
+            || context.has_sent_directed_presence(sender).await
             || context.contacts().await?.contains(sender)
         {
             return Ok(true);

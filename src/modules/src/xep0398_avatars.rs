@@ -105,8 +105,7 @@ async fn load_photo(
 ) -> Result<Option<Element>, Refusal> {
     let is_for_presence = nodes.options(DATA_NODE).is_some_and(|options| options.get("access_model") == "presence");
     // A recipient of the user's directed presence, such as a room, counts as a presence subscriber.
-    let has_presence =
-        context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == reader.bare_str());
+    let has_presence = context.has_sent_directed_presence(reader).await;
     let may_read = (is_for_presence && has_presence) || nodes.may_read(context, DATA_NODE, reader).await?;
     if !may_read {
         return Ok(None);

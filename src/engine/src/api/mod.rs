@@ -6,6 +6,7 @@
 //! - `account`, `stored_keys`, `groups`, `contacts`: the caches of the event's account
 //! - `service`: domains with entities, such as rooms
 //! - `actor`: the account behind a stanza
+//! - `directed_presence`: which owner of a name has got a session's directed presence
 //! - `address_policy`: with whom a whole host exchanges stanzas
 //! - `indexer`: values that are written together with archived messages
 //! - `http`: routes on the web listener
@@ -24,6 +25,7 @@ pub(crate) mod address_policy;
 pub(crate) mod contacts;
 mod context;
 pub(crate) mod deployment;
+mod directed_presence;
 mod disco;
 mod event;
 mod extensions;

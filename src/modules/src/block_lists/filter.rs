@@ -11,7 +11,7 @@ use vesta_engine::relayed::mediated_sender;
 use vesta_xmpp::{IqType, Jid, PresenceType, StanzaType};
 
 use super::stored::{Entries, Source, entry_of};
-use crate::strangers::{after_failed_lookup, awaited, has_conversation, has_directed_presence, refuse};
+use crate::strangers::{after_failed_lookup, awaited, has_conversation, refuse};
 
 pub(crate) const REFUSAL_TEXT: &str = "Your address is on a block list that this server uses.";
 /// How long a router uses its cached lists before it compares their versions with the stored ones.
@@ -82,7 +82,7 @@ impl BlockLists {
     async fn is_listed_stranger(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
         Ok(sender.bare_str() != context.account.jid.as_str()
             && self.contains(context, sender).await
-            && !has_directed_presence(context, sender)
+            && !context.has_sent_directed_presence(sender).await
             && !context.contacts().await?.contains(sender)
             && !has_conversation(context, &sender.to_bare().into(), Some(&context.account.jid)).await?)
     }

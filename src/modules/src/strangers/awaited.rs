@@ -81,7 +81,7 @@ impl Hook<OutboundMessage> for Recorder {
 
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         match &event.stanza.to {
-            Some(to) if !has_directed_presence(context, to) => try_record(context, to).await,
+            Some(to) if !context.has_sent_directed_presence(to).await => try_record(context, to).await,
             _ => Flow::Continue,
         }
     }

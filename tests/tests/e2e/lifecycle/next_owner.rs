@@ -192,6 +192,37 @@ async fn owner_renamed_by_an_earlier_release_takes_only_its_own_messages_to_anot
 }
 
 #[tokio::test]
+async fn directed_presence_to_an_earlier_owner_does_not_count_for_the_next() {
+    for origin in Origin::ALL {
+        let site = Site::start_with(Options::with_overrides("modules.strangers.allowed_domains = []")).await;
+        site.ctl("setting set modules.strangers.enabled true").await;
+        let olga = site.register("olga").await;
+        let mut ann = site.register("ann").await;
+        let mut ben = site.register("ben").await;
+        let mut cat = site.register("cat").await;
+        let presence_to_ann = format!("<presence to='{ANN}'/>");
+        for user in [&mut ben, &mut cat] {
+            user.send(&presence_to_ann).await;
+        }
+        ann.write(&ben.jid, "invited").await;
+        assert_shows(&ben.news().await, &["invited"], &[]);
+
+        let mut heir = origin.replace(&site, &ann, olga).await;
+        heir.write(&ben.jid, "unknown").await;
+        assert_shows(&ben.news().await, &[], &["unknown"]);
+        ben.send(&presence_to_ann).await;
+        heir.write(&ben.jid, "known").await;
+        assert_shows(&ben.news().await, &["known"], &[]);
+
+        site.ctl("setting set modules.strangers.enabled false").await;
+        for (user, status) in [(&mut cat, "for-the-first"), (&mut ben, "for-the-heir")] {
+            user.send(&format!("<presence type='unavailable'><status>{status}</status></presence>")).await;
+        }
+        assert_shows(&heir.news().await, &["for-the-heir"], &["for-the-first"]);
+    }
+}
+
+#[tokio::test]
 async fn rename_does_not_make_an_account_new() {
     let site = Site::start().await;
     import_heir(&site).await;

@@ -26,9 +26,13 @@ pub(super) async fn send_available(
 ) -> Result<(), StanzaError> {
     if must_record_recipient(context, session, to).await {
         check_recipient_limit(context, session, to).await?;
+        context.record_recipient_id(session, to).await?;
         // Record the recipient before sending, so that every recipient later gets unavailable presence.
         let change = SessionChange::AddDirected(to.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
+    } else if session.directed.contains(to) {
+        // The name may have a new owner.
+        context.record_recipient_id(session, to).await?;
     }
     let mut stanza = stanza.clone();
     // Presence to a service carries the sender's account id, so that joining a room needs no query.

@@ -118,7 +118,7 @@ pub(crate) async fn handle_unavailable(
     let ports = context.ports;
     load_contacts(context).await?;
     // Notify the directed presence recipients first. Once the change is committed, a new leader would not know them.
-    notify_directed_recipients(context, session, &stanza);
+    notify_directed_recipients(context, session, &stanza).await;
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
     // An earlier leader may have marked the session unavailable and then failed before the broadcast.
     let may_have_been_available = session.available.is_some() || stanza.flags.has(Flags::MAYBE_APPLIED);
@@ -137,19 +137,19 @@ pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Sessi
         tracing::warn!(session = %session.jid, %error, "cannot load the roster; sending unavailable presence to the cached contacts");
     }
     let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-    notify_directed_recipients(context, session, &stanza);
+    notify_directed_recipients(context, session, &stanza).await;
     if session.available.is_some() {
         broadcast_unavailable(context, session, Arc::new(stanza)).await;
     }
 }
 
 /// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
-fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
+async fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     // Subscribers get the broadcast only if the session was available.
     let roster = if session.available.is_some() { context.account.last_known_roster() } else { None };
     for entity in &session.directed {
         let gets_broadcast = roster.is_some_and(|roster| roster.is_subscriber(entity));
-        if !gets_broadcast {
+        if !gets_broadcast && !context.has_new_owner(session, entity).await {
             send_filtered(context, stanza.clone().with_to(entity.clone()));
         }
     }

@@ -28,12 +28,23 @@ const ENTRIES_BETWEEN_SNAPSHOTS: usize = 1024;
 const KEPT: &[(&str, &[Event], &str)] = &[
     (
         "snapshot directed presence",
-        &[Event::Erasure],
-        "another user's session lists the recipients of its directed presence until it ends, and no index finds it",
+        &Event::ALL,
+        "another user's session lists the recipients of its directed presence until it ends; `next_owner` checks that no \
+         heir gains from it",
+    ),
+    (
+        "snapshot unacked message",
+        &[Event::Rename, Event::Removal, Event::DomainDeletion],
+        "a message that waits for another user's phone is delivered as it was sent",
+    ),
+    (
+        "table search_entries",
+        &[Event::Rename, Event::Removal],
+        "the text of a rule's report records who sent the stanza at that time",
     ),
     (
         "table log_entries",
-        &[Event::Erasure],
+        &[Event::Rename, Event::Erasure],
         "a message for another server stays queued until it is delivered or bounces",
     ),
 ];
@@ -152,4 +163,22 @@ async fn check_column(event: Event) {
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn erasure_leaves_the_address_in_replicated_state_only_where_listed() {
     Box::pin(check_column(Event::Erasure)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
+async fn rename_leaves_the_address_in_replicated_state_only_where_listed() {
+    Box::pin(check_column(Event::Rename)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
+async fn removal_leaves_the_address_in_replicated_state_only_where_listed() {
+    Box::pin(check_column(Event::Removal)).await;
+}
+
+#[tokio::test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
+async fn deletion_of_the_domain_leaves_the_address_in_replicated_state_only_where_listed() {
+    Box::pin(check_column(Event::DomainDeletion)).await;
 }
