@@ -45,7 +45,7 @@ impl Context<'_> {
                 !self.ports.has_routers_before_version_7()
             }
             Feeds => self.ports.supports_feeds(),
-            GroupsByRule | RelayedSenders => self.ports.supports_relayed_senders(),
+            GroupsByRule | RelayedSenders => !self.ports.has_routers_before_version_11(),
             AccountIds | GroupRenamesAndRules | PrivacyLists | KeptArchives | ConsentReviews => {
                 self.ports.supports_account_ids()
             }

@@ -158,9 +158,9 @@ pub trait RoutingPorts {
         true
     }
 
-    /// Whether all routers remove the [sender](crate::relayed) that a service names.
-    fn supports_relayed_senders(&self) -> bool {
-        true
+    /// Whether the cluster has a router of a protocol version before 11.
+    fn has_routers_before_version_11(&self) -> bool {
+        false
     }
 
     /// One address at `domain` for each shard, in the order of the shards' numbers.

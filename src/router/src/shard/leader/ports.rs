@@ -374,8 +374,8 @@ impl RoutingPorts for ShardPorts<'_> {
         self.leader.router.feature_level() >= levels::ACCOUNT_IDS
     }
 
-    fn supports_relayed_senders(&self) -> bool {
-        self.leader.router.feature_level() >= levels::RELAYED_SENDERS
+    fn has_routers_before_version_11(&self) -> bool {
+        self.leader.router.feature_level() < levels::RELAYED_SENDERS
     }
 
     fn has_routers_before_version_7(&self) -> bool {
