@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `stored`, `requests` | a group and its stored form; the requests to a group |
 //! | `membership` | who is in a group, also in a group of all accounts, which is a rule |
+//! | `former_members` | the remote members who have left, for the retraction of a broadcast |
 //! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
 //! | `change` | the record of a change, which is stored until the change is published |
 //! | `index`, `loading`, `cache` | the cached groups; how a router reads them and their changes, and when |
@@ -20,6 +21,7 @@ pub mod broadcast;
 mod cache;
 mod change;
 pub mod commands;
+mod former_members;
 mod index;
 mod loading;
 mod membership;

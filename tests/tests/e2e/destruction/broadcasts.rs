@@ -1,8 +1,12 @@
 //! The retraction of a broadcast reaches each member's copy.
 
-use vesta_tests::deployment::DOMAIN;
+use tokio::sync::mpsc;
+use vesta_client::Error;
+use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
+use vesta_tests::with_timeout;
 
 use super::{Site, retract};
+use crate::federation::components::{COMPONENT_DOMAIN, new_component, server_options, start_component};
 use crate::fixtures::{account_jid, run_ctl};
 use crate::lifecycle::search::Database;
 use crate::plugins::online_users;
@@ -81,4 +85,29 @@ async fn retraction_reaches_former_members_and_the_copies_of_an_earlier_release(
     }
     assert!(site.has_text(&dan, "direct").await);
     assert_eq!(site.search(&dan).await.len(), 1);
+}
+
+#[tokio::test]
+async fn retraction_reaches_a_former_member_of_another_domain() {
+    let listen = free_address(None);
+    let server = SingleServer::start_with(&server_options(listen, "[modules.broadcast]\nmembers = true")).await;
+    let access = &server.endpoints;
+    let (sender, mut received) = mpsc::unbounded_channel();
+    let component = new_component(listen, "secret")
+        .on_message(move |_, message| std::future::ready(sender.send(message.body).map_err(|_| Error::Closed)));
+    let _running = start_component(component).await;
+    let [ann] = online_users(access, ["ann"]).await;
+    let remote = format!("rob@{COMPONENT_DOMAIN}");
+    run_ctl(access, &format!("group create {DOMAIN} sales")).await;
+    run_ctl(access, &format!("group add {DOMAIN} sales {} {remote}", ann.bare_jid)).await;
+    let send = |id: &str, content: &str| {
+        ann.send(format!("<message to='sales@broadcast.{DOMAIN}' type='chat' id='{id}'>{content}</message>"));
+    };
+
+    send("one", "<body>first</body>");
+    assert_eq!(with_timeout("the copy", received.recv()).await.flatten().as_deref(), Some("first"));
+    run_ctl(access, &format!("group remove {DOMAIN} sales {remote}")).await;
+    send("two", "<body>second</body>");
+    send("r1", &(retract("one") + "<body>retracted</body>"));
+    assert_eq!(with_timeout("the retraction", received.recv()).await.flatten().as_deref(), Some("retracted"));
 }

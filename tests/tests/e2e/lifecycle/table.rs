@@ -183,7 +183,7 @@ const EXCLUDED: &[(&str, &[&str])] = &[
             "table login_attempts",
             "table message_holders",
             "table pending_activity",
-            "table settings_versions",
+            "table settings_changes",
             "table offline_messages",
             "table search_words_deletions",
             "table statistics",
@@ -229,6 +229,7 @@ const EXCLUDED: &[(&str, &[&str])] = &[
     (
         "it names only rooms or users of other servers",
         &[
+            "value former-member:",
             "value group-subscriptions",
             "value inbox:group:",
             "value mucsub-config-changes",

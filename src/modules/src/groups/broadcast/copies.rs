@@ -76,10 +76,15 @@ impl Original {
         Ok(None)
     }
 
+    /// The earliest time at which any router can have delivered a copy.
+    pub(super) fn earliest_delivery(&self) -> Timestamp {
+        Timestamp(self.sent_at.0.saturating_sub(CLOCK_SKEW_MS_MAX))
+    }
+
     /// Searches a local user's archive and offline messages.
     pub(super) async fn copies_of(&self, store: &dyn Store, user: &Jid) -> Result<Copies, StoreError> {
         let own_id = self.stanza_key.as_ref().map(|key| submitted_id(key, user));
-        let earliest = StoredId::first_at_or_after(Timestamp(self.sent_at.0.saturating_sub(CLOCK_SKEW_MS_MAX)));
+        let earliest = StoredId::first_at_or_after(self.earliest_delivery());
         let latest = StoredId::first_at_or_after(Timestamp(self.sent_at.0 + DELIVERY_MS_MAX));
         let owner = user.to_bare();
         for view in [View::Archived, View::Waiting] {

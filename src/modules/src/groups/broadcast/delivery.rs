@@ -5,7 +5,8 @@
 //! direct message. It is submitted under an id that is unique to the broadcast and the member, so the recipients of a
 //! repeated batch deduplicate it. It is delivered with the sender's id, so that a retraction or a correction finds it.
 //!
-//! A retraction goes to the members, and then to the other users who have a [copy](super::copies).
+//! A retraction goes to the members, then to the other local users who have a [copy](super::copies), and then to the
+//! remote [former members](former_members).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaErro
 
 use super::copies::{Copies, Original, retarget, submitted_id};
 use crate::entity::{decode_stored, stored_values};
+use crate::groups::former_members;
 use crate::groups::membership::{is_member, members_after};
 use crate::groups::requests::NAMESPACE;
 
@@ -218,6 +220,9 @@ impl Progress {
             self.record_batch(context, &outcomes).await?;
             self.position = Some(next);
         } else {
+            if let Some(original) = &original {
+                self.retract_at_remote_former_members(context, &message, original).await?;
+            }
             self.finish(context).await?;
             if is_retraction && original.is_none() {
                 let text =
@@ -294,6 +299,20 @@ impl Progress {
             Copies::WithSendersId => Some(self.deliver(context, retraction, &self.id, &user).await),
             Copies::WithOwnIds(ids) => Some(self.retract_each(context, retraction, &ids, &user).await?),
         })
+    }
+
+    /// Sends a retraction to the members of other domains who have left the group since the broadcast.
+    async fn retract_at_remote_former_members(
+        &mut self,
+        context: &Context<'_>,
+        retraction: &Arc<Envelope>,
+        original: &Original,
+    ) -> Result<(), StoreError> {
+        let mut outcomes = Vec::new();
+        for member in former_members::left_since(context.store(), &self.group, original.earliest_delivery()).await? {
+            outcomes.push(self.deliver(context, retraction, &self.id, &member).await);
+        }
+        self.record_batch(context, &outcomes).await
     }
 
     /// Sends a user one retraction for each of these ids, until one is not delivered.

@@ -25,7 +25,7 @@ use crate::groups::stored::{
     ALL_ACCOUNTS_KEY, DELEGATED_KEY, GROUP_KEY, Header, RENAMED_FROM_KEY, Sharing, VERSION_DIGITS, check_name,
     group_address, member_key, members_pending, not_an_account, read_members,
 };
-use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, reference_key};
+use crate::groups::{Groups, UNSHARED_MEMBERS_MAX, former_members, reference_key};
 use crate::refusal::require_upgraded_routers;
 use crate::refusal::respond;
 
@@ -255,6 +255,7 @@ impl Groups {
         let removed = change.removed.iter().map(|it| Change::DataRemove { key: member_key(it) });
         header.version = new_version(context);
         writes.extend(added.chain(removed).chain([header.to_store_change()]));
+        writes.extend(former_members::writes_for(context, &change));
         change.new_version = Some(header.version);
         self.commit(context, writes, change).await
     }
