@@ -25,6 +25,8 @@ use crate::data::time::Timestamp;
 const DEVICES_KEY: &str = "devices";
 /// The maximum number of devices per account. Beyond it, the least recently seen device is dropped.
 const DEVICES_MAX: usize = 32;
+/// A login that changes nothing else is stored only after this long.
+const LAST_SEEN_PRECISION_MS: u64 = 24 * 3600 * 1000;
 const TOKEN_ROTATION_INTERVAL_MS: u64 = 24 * 3600 * 1000;
 
 /// The login details of a session's current stream. Unknown values are empty strings.
@@ -67,7 +69,7 @@ pub struct Device {
     pub provider: String,
     /// The time of the device's first login.
     pub first_seen: Timestamp,
-    /// The time of the device's last login. After logins with a token, it can be up to a day out of date.
+    /// The time of the device's last login. It can be up to a day out of date.
     pub last_seen: Timestamp,
     /// The token that the device used last, and the newer one that it was sent.
     tokens: Vec<StoredToken>,
@@ -119,6 +121,12 @@ impl Device {
     /// Whether the device has an unexpired FAST token.
     pub fn has_token(&self, now: Timestamp) -> bool {
         self.tokens.iter().any(|token| token.expires_at_ms > now.0)
+    }
+
+    /// Whether the stored device already describes such a login.
+    fn is_up_to_date(&self, agent: &UserAgent, provider: &str, now: Timestamp) -> bool {
+        let is_recent = now.0.abs_diff(self.last_seen.0) < LAST_SEEN_PRECISION_MS;
+        is_recent && self.software == agent.software && self.name == agent.device && self.provider == provider
     }
 
     fn parse(element: &Element) -> Self {
@@ -280,6 +288,9 @@ pub(super) async fn record_login(
     let now = context.now();
     let policy = context.login_policy();
     let known = devices.extract_if(.., |device| device.id == id).next();
+    if request.is_none() && known.as_ref().is_some_and(|device| device.is_up_to_date(agent, provider, now)) {
+        return Ok(None);
+    }
     let (first_seen, tokens) = match known {
         Some(known) => (known.first_seen, known.tokens),
         None => (now, Vec::new()),
