@@ -54,16 +54,9 @@ impl Admin {
         self.configuration.list_settings(entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
     }
 
-    /// The current rows of the run-time settings. They are read again only if their fingerprint has changed.
+    /// The current rows of the run-time settings.
     pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
-        // The fingerprint is read first, so that the rows are at least as new as it is.
-        let fingerprint = self.store.settings_fingerprint().await?;
-        if let Some(entries) = self.settings.read_at(fingerprint) {
-            return Ok(entries.to_vec());
-        }
-        let entries = Entry::read_all(&self.store).await?;
-        self.settings.remember_read(fingerprint, entries.clone());
-        Ok(entries)
+        Ok(Entry::read_all(&self.store).await?)
     }
 
     /// Asks all routers to apply the run-time settings now, and waits for at most the time that their polls take.

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use vesta_common::jobs::{Schedule, Trigger};
 use vesta_engine::Session;
-use vesta_storage::ArchiveSample;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::error::Result;
@@ -17,7 +16,7 @@ use crate::types::{DAY_MS, now};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a router asks for the lease of a job.
-const LEASE_POLL_INTERVAL: Duration = Duration::from_secs(60);
+pub(super) const LEASE_POLL_INTERVAL: Duration = Duration::from_secs(60);
 const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 /// The pause between the SQL queries that measure storage use.
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
@@ -75,7 +74,7 @@ async fn flush_periodically(admin: &Admin) {
 
 /// Whether this router does a job's work: it has got the lease, or it leads the default domain's shard and the job was
 /// requested.
-async fn has_turn(admin: &Admin, trigger: Trigger, lease: &str, seconds: u64) -> Result<bool> {
+pub(super) async fn has_turn(admin: &Admin, trigger: Trigger, lease: &str, seconds: u64) -> Result<bool> {
     Ok(match trigger {
         // The lease is a shared counter that expires. The first router to increment it gets the lease.
         Trigger::Timer => admin.increment_counter(lease, seconds).await? == 1,
@@ -101,7 +100,7 @@ async fn measure_storage_daily(admin: &Admin, trigger: Trigger) -> Result<()> {
     let lease_of_today = format!("storage {}", now() / DAY_MS);
     let lease_seconds = DAY_MS / 1000;
     if has_turn(admin, trigger, &lease_of_today, lease_seconds).await? {
-        measure_storage(admin, &admin.hosts()).await?;
+        measure_all_hosts(admin).await?;
     }
     Ok(())
 }
@@ -181,18 +180,29 @@ pub(crate) async fn roll_up(admin: &Admin, host: &str) -> Result<()> {
     Ok(admin.store.roll_up_statistics(host, now() / DAY_MS).await?)
 }
 
-/// Records today's storage use of these virtual hosts.
-pub(crate) async fn measure_storage(admin: &Admin, hosts: &[String]) -> Result<()> {
+/// Records today's storage use of all virtual hosts, in one pass over all accounts and service entities.
+async fn measure_all_hosts(admin: &Admin) -> Result<()> {
     let sample = admin.store.sample_archive(ARCHIVE_SAMPLE_BYTES).await?;
-    for host in hosts {
-        measure_host(admin, host, sample.as_ref()).await?;
+    let mut bytes_by_host = BTreeMap::from_iter(admin.hosts().into_iter().map(|host| (host, 0)));
+    let mut sizes = admin.store.account_sizes_after(("", ""), sample.as_ref()).await?;
+    while let Some(last) = sizes.last() {
+        for size in &sizes {
+            if let Some(host) = admin.host_of(&size.domain) {
+                *bytes_by_host.entry(host).or_default() += size.bytes;
+            }
+        }
+        tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
+        sizes = admin.store.account_sizes_after((&last.domain, &last.account), sample.as_ref()).await?;
     }
-    Ok(())
+    // A host that was deleted meanwhile must leave no statistics.
+    bytes_by_host.retain(|host, _| admin.require_host(host).is_ok());
+    Ok(admin.store.set_daily_storage_of_hosts(now() / DAY_MS, &Vec::from_iter(bytes_by_host)).await?)
 }
 
 /// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its
 /// services, a few accounts at a time.
-async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>) -> Result<()> {
+pub(crate) async fn measure_host(admin: &Admin, host: &str) -> Result<()> {
+    let sample = admin.store.sample_archive(ARCHIVE_SAMPLE_BYTES).await?;
     let services: BTreeSet<_> =
         admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();
     let mut bytes = 0;
@@ -200,7 +210,7 @@ async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>)
     let domains = Vec::from_iter(own_services.chain([host]));
     for domain in domains {
         let mut after = String::new();
-        while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
+        while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample.as_ref()).await? {
             after = last;
             bytes += sum;
             tokio::time::sleep(STORAGE_SCAN_PAUSE).await;

@@ -102,29 +102,14 @@ pub struct Setting {
     pub description: String,
 }
 
-/// The run-time settings that this router has applied, and those that it has last read.
+/// The run-time settings that this router has applied.
 #[derive(Default)]
 pub(crate) struct AppliedSettings {
     /// The applied rows, and a hash of them.
     pub(crate) applied: RwLock<Option<(String, Arc<Vec<Entry>>)>>,
-    last_read: RwLock<Option<ReadSettings>>,
-}
-
-struct ReadSettings {
-    fingerprint: (u64, u64),
-    entries: Arc<Vec<Entry>>,
 }
 
 impl AppliedSettings {
-    /// The rows that were last read, if the database had this fingerprint then.
-    pub(crate) fn read_at(&self, fingerprint: (u64, u64)) -> Option<Arc<Vec<Entry>>> {
-        self.last_read.read().as_ref().filter(|it| it.fingerprint == fingerprint).map(|it| it.entries.clone())
-    }
-
-    pub(crate) fn remember_read(&self, fingerprint: (u64, u64), entries: Vec<Entry>) {
-        *self.last_read.write() = Some(ReadSettings { fingerprint, entries: Arc::new(entries) });
-    }
-
     pub(crate) fn get(&self) -> Option<(String, Arc<Vec<Entry>>)> {
         self.applied.read().clone()
     }

@@ -23,6 +23,7 @@ use crate::statements::account_reads::AccountReads;
 use crate::statements::message_store::cutoffs::Cutoffs;
 use crate::statements::message_store::prune::Pruner;
 use crate::statements::verifiers::SELECT_VERIFIER;
+use crate::store::administration::settings_cache::SettingsCache;
 use crate::store::login_appender::LoginAppender;
 use crate::writes::checkpoint;
 use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
@@ -53,6 +54,7 @@ pub struct SqlStore {
     pub(super) account_reads: AccountReads,
     pub(super) pruner: Pruner,
     pub(super) login_appender: LoginAppender,
+    pub(super) settings_cache: SettingsCache,
     /// Admits one rewrite of SQLite's full-text index at a time.
     pub(super) index_rewrites: Semaphore,
     /// The file with the key of the stored secrets.
@@ -188,6 +190,7 @@ impl SqlStore {
             account_reads,
             pruner: Pruner::default(),
             login_appender: LoginAppender::default(),
+            settings_cache: SettingsCache::default(),
             index_rewrites: Semaphore::new(1),
             key_file: PathBuf::new(),
             cutoffs: Cutoffs::default(),

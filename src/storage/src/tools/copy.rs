@@ -62,7 +62,7 @@ pub(crate) const DERIVED_TABLES: &[&str] = &[
     "inbox_chats",
     "inbox_domains",
     "inbox_totals",
-    "settings_versions",
+    "settings_changes",
     "user_index",
     "value_mentions",
 ];

@@ -61,11 +61,10 @@ async fn statements_by_job(server: &SingleServer) -> BTreeMap<String, f64> {
 }
 
 #[tokio::test]
-async fn only_the_storage_measurement_sends_statements_for_each_domain() {
+async fn no_job_sends_statements_for_each_domain() {
     let few = statements_by_job(&SingleServer::start_with(&options(2)).await).await;
     let mut many = statements_by_job(&SingleServer::start_with(&options(MANY_HOSTS)).await).await;
-    // This daily job measures the storage of each domain separately.
-    many.remove("storage-measurement");
+
     many.retain(|name, count| *count - few[name] > MANY_HOSTS as f64 / 2.0);
     assert!(many.is_empty(), "{many:?} with many domains, and {few:?} with few");
 }

@@ -129,7 +129,7 @@ async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Resu
     if is_first_in_interval {
         let admin = call.admin.clone();
         call.router.spawn(async move {
-            if let Err(error) = statistics::measure_storage(&admin, &[domain.as_str().into()]).await {
+            if let Err(error) = statistics::measure_host(&admin, domain.as_str()).await {
                 tracing::warn!(%domain, %error, "cannot measure the domain's storage");
             }
         });

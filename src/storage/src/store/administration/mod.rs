@@ -12,7 +12,7 @@
 //! - [`settings`]: run-time settings, domains and bans
 //! - `domains`: what is stored under a domain's name
 //! - [`webhooks`]: the webhooks' queue
-//! - `statistics`, `roll_up`: daily statistics; those that are derived from the counts of accounts
+//! - [`statistics`], `roll_up`: daily statistics; those that are derived from the counts of accounts
 //! - `counters`, `reports`: shared counters; the states of bridges and directories
 
 pub mod access;
@@ -29,7 +29,8 @@ pub mod recovery_emails;
 mod reports;
 mod roll_up;
 pub mod settings;
-mod statistics;
+pub(crate) mod settings_cache;
+pub mod statistics;
 pub mod user_index;
 pub mod user_search;
 mod user_statements;

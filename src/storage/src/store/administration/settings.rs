@@ -2,7 +2,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::database::{Database, OPERATION_TIMEOUT, Row, Value};
+use crate::database::{Database, OPERATION_TIMEOUT, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
@@ -29,27 +29,6 @@ impl SqlStore {
         let mut settings = self.stored_settings().await?;
         self.decrypt_settings(&mut settings).await?;
         Ok(settings)
-    }
-
-    pub(crate) async fn stored_settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
-        let setting = |row: &Row| {
-            Ok(StoredSetting {
-                scope: row.text("scope")?,
-                key: row.text("key")?,
-                value: row.text("value")?,
-                changed_at: row.number("changed_at")?,
-            })
-        };
-        let sql = "SELECT scope, key, value, changed_at FROM runtime_settings ORDER BY scope, key";
-        self.query(sql, &[]).await?.iter().map(setting).collect()
-    }
-
-    /// A pair of numbers that changes with each change of the settings. Reading it costs one row.
-    pub async fn settings_fingerprint(&self) -> Result<(u64, u64), StoreError> {
-        let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(version), 0) AS BIGINT) AS sum FROM settings_versions";
-        let rows = self.query(sql, &[]).await?;
-        let Some(row) = rows.first() else { return Ok((0, 0)) };
-        Ok((row.number("count")?, row.number("sum")?))
     }
 
     /// Writes a setting, or deletes it if `value` is `None`.

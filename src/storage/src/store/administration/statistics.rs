@@ -20,6 +20,17 @@ pub(super) const ROWS_PER_STATEMENT: usize = 500;
 /// maintenance.
 const MESSAGES_PER_STATEMENT: u64 = 2_000;
 
+/// The size of the stored data of an account or a service entity.
+#[derive(Debug)]
+pub struct AccountSize {
+    /// The account's domain.
+    pub domain: String,
+    /// The account's bare JID.
+    pub account: String,
+    /// The size of its messages, key-value data and collection items.
+    pub bytes: u64,
+}
+
 impl SqlStore {
     /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount
     /// to add.
@@ -66,38 +77,66 @@ impl SqlStore {
         after: &str,
         sample: Option<&ArchiveSample>,
     ) -> Result<Option<(String, u64)>, StoreError> {
-        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
-        COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
-        + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
-        FROM accounts a WHERE (a.domain, a.account) > ($1, $2) AND a.domain <= $1 ORDER BY a.domain, a.account LIMIT 100";
-        let rows = self.query_replica(sql, &[domain.into(), after.into()]).await?;
-        let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
-        let Some(last) = rows.last() else { return Ok(None) };
-        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<Vec<_>, _>>()?;
-        let message_bytes = match sample {
-            Some(sample) => sample.bytes_of(&owners),
-            None => self.message_bytes(owners).await?,
-        };
-        Ok(Some((last.text("account")?, bytes + message_bytes)))
+        let mut sizes = self.account_sizes((domain, after), domain, sample).await?;
+        let bytes = sizes.iter().map(|it| it.bytes).sum();
+        Ok(sizes.pop().map(|last| (last.account, bytes)))
     }
 
-    /// The total size of the messages in the message stores with these numbers. One statement measures them all, unless
-    /// they have `MESSAGES_PER_STATEMENT` messages or more. Each store is then measured separately.
-    async fn message_bytes(&self, owners: Vec<u64>) -> Result<u64, StoreError> {
+    /// Like [`SqlStore::estimated_bytes_after`], but continues with the following domains, and returns each account's
+    /// size. `after` is a domain and an account.
+    pub async fn account_sizes_after(
+        &self,
+        after: (&str, &str),
+        sample: Option<&ArchiveSample>,
+    ) -> Result<Vec<AccountSize>, StoreError> {
+        self.account_sizes(after, &char::MAX.to_string(), sample).await
+    }
+
+    async fn account_sizes(
+        &self,
+        (domain, account): (&str, &str),
+        last_domain: &str,
+        sample: Option<&ArchiveSample>,
+    ) -> Result<Vec<AccountSize>, StoreError> {
+        let sql = "SELECT a.domain, a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
+                   COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
+                   + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
+                   FROM accounts a WHERE (a.domain, a.account) > ($1, $2) AND a.domain <= $3 ORDER BY a.domain, a.account LIMIT 100";
+        let rows = self.query_replica(sql, &[domain.into(), account.into(), last_domain.into()]).await?;
+        if rows.is_empty() {
+            return Ok(Vec::new());
+        }
+        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<Vec<_>, _>>()?;
+        let message_bytes = match sample {
+            Some(sample) => owners.iter().map(|owner| (*owner, sample.bytes_of(&[*owner]))).collect(),
+            None => self.message_bytes(owners).await?,
+        };
+        let size = |row: &Row| {
+            let bytes = row.number("bytes")? + message_bytes.get(&row.number("owner")?).unwrap_or(&0);
+            Ok(AccountSize { domain: row.text("domain")?, account: row.text("account")?, bytes })
+        };
+        rows.iter().map(size).collect()
+    }
+
+    /// The size of the messages in each of the message stores with these numbers. One statement measures them all,
+    /// unless they have `MESSAGES_PER_STATEMENT` messages or more. Each store is then measured separately.
+    async fn message_bytes(&self, owners: Vec<u64>) -> Result<BTreeMap<u64, u64>, StoreError> {
         let sql = self.for_dialect(
-            "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes FROM (SELECT length(stanza) AS size \
-             FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) LIMIT $2) AS batch",
-            "SELECT COUNT(*) AS messages, COALESCE(SUM(size), 0) AS bytes FROM (SELECT length(stanza) AS size \
-             FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) LIMIT $2) AS batch",
+            "SELECT owner::bigint, COUNT(*) AS messages, SUM(size)::bigint AS bytes FROM (SELECT owner, length(stanza) AS size \
+             FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) LIMIT $2) AS batch GROUP BY owner",
+            "SELECT owner, COUNT(*) AS messages, SUM(size) AS bytes FROM (SELECT owner, length(stanza) AS size \
+             FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) LIMIT $2) AS batch GROUP BY owner",
         );
         let list = number_list(owners.iter().copied());
-        let batch = self.measure_batch(sql, &[Value::Text(&list), Value::from_u64(MESSAGES_PER_STATEMENT)]).await?;
-        if batch.get_u64("messages")? < MESSAGES_PER_STATEMENT {
-            return Ok(batch.get_u64("bytes")?);
+        let values = [Value::Text(&list), Value::from_u64(MESSAGES_PER_STATEMENT)];
+        let rows = self.reader.prefer_replica().fetch_archive_rows(sql, &values).await?;
+        let message_count = rows.iter().map(|row| row.number("messages")).sum::<Result<u64, _>>()?;
+        if message_count < MESSAGES_PER_STATEMENT {
+            return rows.iter().map(|row| Ok((row.number("owner")?, row.number("bytes")?))).collect();
         }
-        let mut bytes = 0;
+        let mut bytes = BTreeMap::new();
         for owner in owners {
-            bytes += self.archive_bytes(owner).await?;
+            bytes.insert(owner, self.archive_bytes(owner).await?);
         }
         Ok(bytes)
     }
@@ -126,9 +165,21 @@ impl SqlStore {
 
     /// Records the size in bytes of a host's stored data for one day.
     pub async fn set_daily_storage_bytes(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
-        let sql = "INSERT INTO statistics (domain, metric, day, subject, value) VALUES ($1, 'storage', $2, '', $3) \
-               ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
-        self.query(sql, &[host.into(), day.into(), bytes.into()]).await.map(drop)
+        self.set_daily_storage_of_hosts(day, &[(host.to_owned(), bytes)]).await
+    }
+
+    /// Like [`SqlStore::set_daily_storage_bytes`], for many hosts.
+    pub async fn set_daily_storage_of_hosts(&self, day: u64, sizes: &[(String, u64)]) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+            "INSERT INTO statistics (domain, metric, day, subject, value) SELECT e ->> 0, 'storage', $2, '', (e ->> 1)::bigint \
+             FROM json_array_elements($1::json) e ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value",
+            "INSERT INTO statistics (domain, metric, day, subject, value) SELECT e.value ->> 0, 'storage', $2, '', e.value ->> 1 \
+             FROM json_each($1) e WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value",
+        );
+        for rows in sizes.chunks(ROWS_PER_STATEMENT) {
+            self.query(sql, &[json!(rows).to_string().as_str().into(), day.into()]).await?;
+        }
+        Ok(())
     }
 
     /// A host's totals since a day, by day and metric.

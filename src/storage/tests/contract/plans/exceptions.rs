@@ -16,7 +16,7 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
     ("pending_erasures", "an erasure in progress"),
     ("pending_renames", "a rename in progress"),
     ("runtime_settings", "a setting or a ban, all of which each node keeps in memory"),
-    ("settings_versions", "a concurrent writer of settings"),
+    ("settings_changes", "one of the last 100 changes of the settings"),
     ("sso_roles", "an administrator"),
 ];
 
@@ -56,8 +56,11 @@ pub const UNSENT_STATEMENTS: &[&str] = &[
      WHERE (split_part(account, '@', -1), number) >= ($1, $2) ORDER BY 1, 2 LIMIT 1",
 ];
 
-/// The lookups of triggers that have an index of their own.
-pub const TRIGGER_LOOKUPS: &[&str] = &["SELECT entity FROM group_members WHERE account = $1 AND length(entity) > 0"];
+/// The lookups of triggers, and those in small tables, that have an index of their own.
+pub const TRIGGER_LOOKUPS: &[&str] = &[
+    "SELECT entity FROM group_members WHERE account = $1 AND length(entity) > 0",
+    "SELECT scope FROM runtime_settings WHERE changed_at = $1",
+];
 
 /// Indexes with a condition that has only one bound, but selects few rows: the expired ones, or those of a rare kind.
 pub const TAIL_INDEXES: &[(&str, &str)] = &[
