@@ -66,6 +66,7 @@ impl Admin {
         admin.router.spawn(services::settings::poll_settings(admin.clone()));
         admin.router.spawn(services::cache_epoch::poll_cache_epoch(admin.clone()));
         admin.router.spawn(services::statistics::run(admin.clone()));
+        admin.router.spawn(services::message_index::run(admin.clone()));
         admin.router.spawn(services::directory::run(admin.clone()));
         admin.router.spawn(services::backfills::run(admin.clone()));
         admin.router.spawn(services::rename::complete_interrupted(admin.clone()));

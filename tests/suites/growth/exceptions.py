@@ -56,12 +56,14 @@ MAY_GROW = {
         "audit.list total": "counts every entry on request",
         "invite.list": "returns every open invitation, at most 10,000, unless `sort` asks for pages",
         "job storage-measurement": "sums the size of all stored data, once a day",
+        "job message-index": "removes expired messages from their index, once a week",
         "job file-scan": "compares all stored files with their records, once a week",
     },
     "domains": {
         "message.broadcast": "addresses every domain",
         "message.motd": "is stored for every domain",
         "job statistics": "writes each domain's figures of the day",
+        "job retention": "visits each domain that has a retention, and runs less often the more there are",
         "job storage-measurement": "measures each domain's stored data, once a day",
         "start": "builds every domain's modules",
     },
@@ -83,8 +85,6 @@ BUDGETS = {
 KEPT_ROWS = {
     # Administrators still see who wrote a removed account's messages. An erasure deletes the row.
     "account_ids": 15,
-    # Each archive has a row for each address that it has had messages about, until the archive or that account is erased.
-    "message_holders": 60,
     # The daily figures of each domain, its clients and its busiest rooms.
     "statistics": 60,
     "account_counts": 10,

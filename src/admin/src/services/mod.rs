@@ -9,6 +9,7 @@
 //! - `removed_files`: deletes a removed account's uploaded files
 //! - `directory`, `user_index`, `backfills`: the LDAP synchronization; the index of users' names; indexes over older
 //!   data
+//! - `message_index`: removes expired messages from the index of their holders
 //! - `execution`: runs a command, for every front end
 //! - `routers`, `cache_epoch`: queries to all routers; drops the router's caches after an import
 //! - `module_port`, `jobs`, `plugins`, `bridges`: the interfaces and tasks for modules, plug-ins, webhooks, rules and
@@ -29,6 +30,7 @@ mod group_names;
 pub(crate) mod jobs;
 pub mod listed_names;
 pub(crate) mod logins;
+pub(crate) mod message_index;
 pub(crate) mod module_port;
 pub(crate) mod plugins;
 pub mod removed_files;

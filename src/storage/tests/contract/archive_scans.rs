@@ -93,6 +93,28 @@ pub async fn index_follows_new_messages_and_renames(database: &TestDatabase) {
     assert_eq!(store.erase_conversations(&rename.new).await, Ok((2, vec![romeo, juliet])));
 }
 
+pub async fn index_forgets_expired_messages(database: &TestDatabase) {
+    const MONTH_MS: u64 = 30 * 86_400_000;
+    let store = database.open().await;
+    backfill(&store).await;
+    let [romeo, juliet] = distant_accounts(database, &store).await;
+    for owner in [&romeo, &juliet] {
+        append(&store, owner, [message_from(1, TYBALT), notice_about(2, TYBALT), message_from(MONTH_MS, NURSE)]).await;
+    }
+    store.log_delete(&juliet, &[id(1), id(2)]).await.expect("deletes");
+    let mut next_store = Some(0);
+    while let Some(first_store) = next_store {
+        next_store = store.expire_message_holders(first_store, id(2 * MONTH_MS)).await.expect("deletes");
+    }
+    let holders_of = async |peer| store.correspondents(&jid(peer), 0).await.expect("reads").map(|(users, _)| users);
+    assert_eq!(holders_of(TYBALT).await, Some(vec![romeo.clone()]));
+    assert_eq!(holders_of(NURSE).await, Some(vec![romeo.clone(), juliet.clone()]));
+    assert_eq!(count_holders(&store, TYBALT).await, Some(1));
+
+    append(&store, &juliet, [message_from(2 * MONTH_MS, TYBALT)]).await;
+    assert_eq!(holders_of(TYBALT).await, Some(vec![romeo, juliet]));
+}
+
 /// Writers cache the rows that they have stored.
 pub async fn next_message_restores_a_lost_row_of_the_index(database: &TestDatabase) {
     let store = database.open().await;

@@ -1,6 +1,6 @@
 //! Contract tests for the statements with which jobs and pollers find their work in all domains.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_engine::catalog::CatalogEntry;
 use vesta_engine::store::Change;
@@ -9,7 +9,8 @@ use vesta_management::Database;
 use vesta_management::database::KeyedRequest;
 use vesta_storage::SqlStore;
 
-use crate::support::{LEADER_FENCE, NOW, create_account};
+use crate::message_store::{append, entry};
+use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account};
 
 #[track_caller]
 fn assert_found(found: Result<BTreeSet<String>, StoreError>, expected: &[&str]) {
@@ -103,6 +104,30 @@ pub async fn fingerprint_follows_each_change_of_a_setting(store: &SqlStore) {
     assert!(seen.contains(&store.settings_fingerprint().await.expect("reads")));
 }
 
+pub async fn cached_settings_follow_another_writer(database: &TestDatabase) {
+    let reader = database.open().await;
+    let writer = database.open().await;
+    let mut expected = BTreeMap::new();
+    let mut step = 0;
+    // One round has more changes than the log keeps. Many rows share a time, and times go back.
+    for change_count in [0, 1, 1, 7, 0, 20, 130, 3] {
+        for _ in 0..change_count {
+            step += 1;
+            let scope = format!("{}.example", step * 7 % 11);
+            let value = step.to_string();
+            if step % 4 == 0 {
+                writer.put_setting(&scope, "key", None, 0).await.expect("deletes");
+                expected.remove(&scope);
+            } else {
+                writer.put_setting(&scope, "key", Some(&value), step % 5).await.expect("writes");
+                expected.insert(scope, value);
+            }
+        }
+        let rows = reader.settings().await.expect("reads").into_iter().map(|it| (it.scope, it.value));
+        assert_eq!(Vec::from_iter(rows), Vec::from_iter(expected.clone()), "after {step} changes");
+    }
+}
+
 pub async fn one_roll_up_keeps_the_hosts_apart(store: &SqlStore) {
     const DAY_MS: u64 = 86_400_000;
     let hosts = ["a.example".to_owned(), "b.example".to_owned()];
@@ -130,4 +155,13 @@ pub async fn one_roll_up_keeps_the_hosts_apart(store: &SqlStore) {
     store.add_daily_counts(99, &more).await.expect("writes");
     let busiest = store.busiest_rooms(&hosts[1], 99, 100).await.expect("reads");
     assert_eq!(busiest[..2], [("room2".into(), 502), ("room1".into(), 500)]);
+}
+
+pub async fn one_pass_measures_all_domains(store: &SqlStore) {
+    const PEER: &str = "peer@c.example";
+    create_with_value(store, "z@a.example", "value").await;
+    append(store, &create_account(store, "a@b.example").await, [entry(1, PEER)]).await;
+    let sizes = store.account_sizes_after(("", ""), None).await.expect("reads");
+    let sizes = Vec::from_iter(sizes.iter().map(|it| (it.domain.as_str(), it.bytes)));
+    assert_eq!(sizes, [("a.example", 1), ("b.example", entry(1, PEER).stanza.len() as u64)]);
 }

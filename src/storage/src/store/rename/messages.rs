@@ -171,7 +171,7 @@ impl SqlStore {
         let mut as_address = None;
         for update in updates {
             match update.new_peer {
-                Some(_) => as_peer = Some(Ids::ALL),
+                Some(_) => as_peer.get_or_insert(Ids::NONE).extend(Ids::of_conversation(StoredId(update.id))),
                 None => as_address.get_or_insert(Ids::NONE).extend(Ids::starting_at(StoredId(update.id))),
             }
         }

@@ -17,6 +17,8 @@ const ADDRESSES_MAX: usize = 64;
 /// The end of a range is rounded up to 70 minutes, so that few messages have to move it. An id is a time in
 /// milliseconds shifted left by 20 bits, so these 42 bits span 2^22 ms.
 const LAST_ID_MASK: u64 = (1 << 42) - 1;
+/// The same for a conversation, whose row only has to expire: about six days.
+const CONVERSATION_LAST_ID_MASK: u64 = (1 << 49) - 1;
 /// Punctuation that may precede an address in a text, and is also valid within a localpart.
 const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
 
@@ -63,6 +65,11 @@ impl Ids {
         Self { first: id.0, last: id.0 | LAST_ID_MASK }
     }
 
+    /// The range of a [`Key::Peer`] for a conversation with this message.
+    pub(crate) fn of_conversation(id: StoredId) -> Self {
+        Self { first: 0, last: id.0 | CONVERSATION_LAST_ID_MASK }
+    }
+
     pub(crate) fn extend(&mut self, other: Self) {
         *self = Self { first: self.first.min(other.first), last: self.last.max(other.last) };
     }
@@ -99,7 +106,7 @@ impl<'a> Holders<'a> {
     /// Adds the rows of one message. `peer` is a bare JID, which in a room's archive is the room's own.
     pub(crate) fn add_message(&mut self, owner: &'a str, peer: &'a str, id: StoredId, stanza: &[u8]) {
         if peer != owner && peer.contains('@') {
-            self.add(owner, Key::Peer(peer), Ids::ALL);
+            self.add(owner, Key::Peer(peer), Ids::of_conversation(id));
         }
         // An entry in another server's queue begins with its id. An erasure leaves those alone.
         let Some(text) = str::from_utf8(stanza).ok().filter(|it| it.starts_with('<')) else { return };

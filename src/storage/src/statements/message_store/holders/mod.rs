@@ -1,8 +1,8 @@
 //! Maintains `message_holders`, the index of who holds messages about an account.
 //!
 //! A row pairs a [`Key`] with a message store. It commits with the first such message. It stays until its store is
-//! deleted or the account is erased, so readers check the messages themselves. On Citus, each row is on its store's
-//! worker.
+//! deleted, the account is erased, or some time after its messages have expired, so readers check the messages
+//! themselves. On Citus, each row is on its store's worker.
 //!
 //! `keys` derives the rows from messages, `cache` remembers the stored ones, and `insert` writes the others.
 
