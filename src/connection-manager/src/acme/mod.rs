@@ -70,6 +70,7 @@ impl Acme {
 
     pub(crate) fn set_domain_names(&self, names: Vec<String>) {
         self.domain_names.send_replace(names);
+        self.shared.certificates.count_change();
     }
 
     pub(crate) fn statuses(&self) -> HashMap<String, AcmeStatus> {
@@ -110,7 +111,7 @@ impl Acme {
             // A load balancer forwards challenges only to a manager that is ready, so orders start afterwards.
             self.has_loaded_certificates.store(true, Ordering::Relaxed);
             for renewer in added {
-                tasks.spawn(renewer.run());
+                tasks.spawn(renewer.run(self.domain_names.subscribe()));
             }
             tokio::select! {
                 _ = changes.changed() => {}
@@ -129,6 +130,7 @@ impl Acme {
         let load = |name: String| async move {
             let (renewer, handle) = Renewer::load(&name, &self.config, &self.shared, permits).await;
             self.renewers.lock().insert(name, handle);
+            self.shared.certificates.count_change();
             renewer
         };
         stream::iter(new_names).map(load).buffer_unordered(CONCURRENT_LOADS_MAX).collect().await

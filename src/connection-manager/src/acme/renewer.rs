@@ -24,11 +24,14 @@ use crate::state::shared_state::SharedState;
 
 /// How often the shared state is read for other managers' changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
+/// With many names, each waits this long per name instead, so that a manager's rate of reads stays the same. These
+/// reads are only a safety net: all managers wake at the times of the shared schedule, and for each retry request.
+const IDLE_INTERVAL_PER_NAME: Duration = Duration::from_secs(3);
 /// How often the shared state is read while another manager holds the lease, or the database is unavailable.
 const BUSY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The progress of ACME for one name. Times are in seconds since 1970.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AcmeStatus {
     /// When the certificate is due for renewal. `None` until one is issued.
     pub renews_at: Option<i64>,
@@ -117,10 +120,13 @@ impl Renewer {
         (renewer, handle)
     }
 
-    /// Checks the certificate after each pause and on each retry request, until the handle is dropped.
-    pub(super) async fn run(mut self) {
+    /// Checks the certificate after each pause and on each retry request, until the handle is dropped. `names` are
+    /// those of all renewers.
+    pub(super) async fn run(mut self, names: watch::Receiver<Vec<String>>) {
         loop {
-            let pause = Box::pin(self.check()).await.unwrap_or_else(|error| {
+            let name_count = u32::try_from(names.borrow().len()).unwrap_or(u32::MAX);
+            let idle_interval = IDLE_INTERVAL.max(IDLE_INTERVAL_PER_NAME * name_count);
+            let pause = Box::pin(self.check(idle_interval)).await.unwrap_or_else(|error| {
                 tracing::warn!(name = self.name, %error, "cannot check the ACME certificate; retrying");
                 BUSY_INTERVAL
             });
@@ -148,7 +154,7 @@ impl Renewer {
     }
 
     /// Does the work that is due, and returns the pause before the next check.
-    async fn check(&mut self) -> Result<Duration, Error> {
+    async fn check(&mut self, idle_interval: Duration) -> Result<Duration, Error> {
         // A name under a wildcard certificate needs no first order. A certificate that it already has is renewed.
         if self.certificate.is_none() && self.shared.certificates.inherits_valid_certificate(&self.name) {
             return Ok(IDLE_INTERVAL);
@@ -156,7 +162,7 @@ impl Renewer {
         self.reload().await?;
         let seconds_left = self.schedule.next_order_at().min(self.next_window_check()) - now();
         if seconds_left > 0 && self.pending_request.is_none() {
-            return Ok(Duration::from_secs(seconds_left.unsigned_abs()).min(IDLE_INTERVAL));
+            return Ok(Duration::from_secs(seconds_left.unsigned_abs()).min(idle_interval));
         }
         let _permit = self.permits.clone().acquire_owned().await;
         let shared = self.shared.clone();
@@ -209,12 +215,15 @@ impl Renewer {
     }
 
     fn publish_status(&self) {
-        self.status.send_replace(AcmeStatus {
+        let status = AcmeStatus {
             renews_at: self.schedule.renewal.as_ref().map(|it| it.due_at),
             last_failure: self.schedule.coded_failure(),
             retries_at: self.failed_at().map(|_| self.schedule.next_order_at().max(now())),
             rate_limited_until: self.schedule.rate_limited_until(),
-        });
+        };
+        if self.status.send_replace(status.clone()) != status {
+            self.shared.certificates.count_change();
+        }
     }
 
     async fn store_schedule(&self) -> Result<(), Error> {

@@ -103,6 +103,11 @@ impl ManagerControl {
         self.shared.certificates.served()
     }
 
+    /// A number that rises after each change of [`Self::certificates`] or [`Self::acme_statuses`].
+    pub fn certificate_change_count(&self) -> u64 {
+        self.shared.certificates.change_count()
+    }
+
     /// The status of each name for which ACME is enabled.
     pub fn acme_statuses(&self) -> HashMap<String, AcmeStatus> {
         self.acme.as_ref().map(|acme| acme.statuses()).unwrap_or_default()

@@ -4,7 +4,8 @@
 //! ([`selection`](super::selection)), so thousands of hosts under one wildcard need no keys and no files.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -21,6 +22,9 @@ use super::selection::CertificateTable;
 use super::sources::{Entry, Upload};
 use super::summary::ServedCertificate;
 
+/// How many certificates' files one periodic check examines.
+const ENTRIES_PER_CHECK: usize = 100;
+
 /// All virtual hosts' certificates. Changes take effect for the next handshake.
 #[derive(Debug)]
 pub(crate) struct Certificates {
@@ -28,6 +32,9 @@ pub(crate) struct Certificates {
     table: ArcSwap<CertificateTable>,
     /// Held while the next table is built. Handshakes never wait for it.
     update_lock: Mutex<()>,
+    change_count: AtomicU64,
+    /// The entries that the next periodic checks examine.
+    unchecked: Mutex<Vec<Weak<Entry>>>,
 }
 
 impl Certificates {
@@ -44,7 +51,13 @@ impl Certificates {
         let default_name = server_name(&hosts[0]);
         let entries = HashMap::from([(default_name.clone(), default_entry)]);
         let table = ArcSwap::from_pointee(CertificateTable { default_name, entries, uploads: HashMap::new() });
-        let certificates = Self { provider, table, update_lock: Mutex::default() };
+        let certificates = Self {
+            provider,
+            table,
+            update_lock: Mutex::default(),
+            change_count: AtomicU64::new(0),
+            unchecked: Mutex::default(),
+        };
         certificates.set_hosts(config, hosts, None)?;
         Ok(certificates)
     }
@@ -69,6 +82,7 @@ impl Certificates {
         };
         self.generate_missing(&new)?;
         self.table.store(Arc::new(new));
+        self.count_change();
         Ok(())
     }
 
@@ -83,6 +97,7 @@ impl Certificates {
         };
         self.generate_missing_or_log(&new);
         self.table.store(Arc::new(new));
+        self.count_change();
     }
 
     /// The entries of `hosts` and of the first host. Only those that `old` lacks are read.
@@ -186,19 +201,46 @@ impl Certificates {
     /// if there is one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         let Some(entry) = self.table.load().entries.get(&server_name(host)).cloned() else { return Ok(()) };
-        entry.install(&self.provider, chain, key)
+        let outcome = entry.install(&self.provider, chain, key);
+        // The certificate is in use even if its files could not be written.
+        self.count_change();
+        outcome
+    }
+
+    /// Rises after each change of a certificate or of its ACME status.
+    pub(crate) fn change_count(&self) -> u64 {
+        self.change_count.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn count_change(&self) {
+        self.change_count.fetch_add(1, Ordering::Release);
     }
 
     /// Reloads the files that have changed. If a file is invalid, the old certificate stays in use.
     pub(crate) fn reload_changed(&self) {
+        self.reload_entries(self.table.load_full().entries.values().cloned());
+    }
+
+    /// Like [`Certificates::reload_changed`], for the next [`ENTRIES_PER_CHECK`] certificates.
+    pub(crate) fn reload_next_changed(&self) {
+        let mut unchecked = self.unchecked.lock();
+        if unchecked.is_empty() {
+            unchecked.extend(self.table.load().entries.values().map(Arc::downgrade));
+        }
+        let first = unchecked.len().saturating_sub(ENTRIES_PER_CHECK);
+        self.reload_entries(unchecked.drain(first..).filter_map(|entry| entry.upgrade()));
+    }
+
+    fn reload_entries(&self, entries: impl Iterator<Item = Arc<Entry>>) {
         let mut has_changed = false;
-        for entry in self.table.load_full().entries.values() {
+        for entry in entries {
             has_changed |= entry.reload_if_changed(&self.provider);
         }
         // A new certificate may cover fewer names than the old one.
         if has_changed {
             let _guard = self.update_lock.lock();
             self.generate_missing_or_log(&self.table.load_full());
+            self.count_change();
         }
     }
 
@@ -207,7 +249,7 @@ impl Certificates {
         while stop.run_until_cancelled(tokio::time::sleep(every)).await.is_some() {
             let certificates = self.clone();
             // The only possible error is a panic in the task, and the next check retries soon.
-            let _ = tokio::task::spawn_blocking(move || certificates.reload_changed()).await;
+            let _ = tokio::task::spawn_blocking(move || certificates.reload_next_changed()).await;
         }
     }
 }

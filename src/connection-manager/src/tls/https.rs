@@ -68,6 +68,11 @@ impl HttpsCertificates {
         self.0.reload_changed();
     }
 
+    /// Like [`HttpsCertificates::reload_changed`], for the next 100 certificates.
+    pub fn reload_next_changed(&self) {
+        self.0.reload_next_changed();
+    }
+
     /// Each host with its certificate's expiry, in seconds since 1970.
     pub fn expiries(&self) -> Vec<(String, i64)> {
         self.0.expiries()

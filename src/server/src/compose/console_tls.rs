@@ -8,14 +8,14 @@
 
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep};
 use vesta_admin::settings::Entry;
 use vesta_connection_manager::{AcmeConfig, HostCertificate, HttpsCertificates, TlsConfig, TlsError, certificate_name};
-use vesta_engine::{DomainKind, Store};
+use vesta_engine::{DomainKind, Engine, Store};
 use vesta_xmpp::Element;
 
 use super::router::RunningRouter;
@@ -24,6 +24,8 @@ use crate::config::{ConfigError, LiveSettings, Settings};
 
 /// How often a router checks the database for a renewed ACME certificate.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// How many hosts take their turn to look for a certificate from ACME in one refresh, beside the new ones.
+const HOSTS_PER_REFRESH: usize = 5;
 /// The database key under which the module `shared_state` stores each shared value, such as an ACME certificate.
 const SHARED_STATE_KEY: &str = "value";
 
@@ -140,6 +142,10 @@ impl Certificates {
             acme: super::web::acme_config(&settings),
             first_host: settings.hosts[0].domain.clone(),
             installed_certificates: HashMap::new(),
+            followed_engine: Weak::new(),
+            followed_settings: None,
+            acme_hosts: Vec::new(),
+            next_acme_host: 0,
             running_router: running_router.clone(),
         });
         running_router.router.spawn(refresh_periodically(certificates.clone(), updater, interval));
@@ -169,7 +175,7 @@ async fn refresh_periodically(
 /// Reloads the changed certificate files, and then runs the `updater`, if there is one.
 async fn refresh(certificates: &HttpsCertificates, updater: Option<&mut HostCertificateUpdater>) -> Result<(), Error> {
     let reloaded = certificates.clone();
-    tokio::task::spawn_blocking(move || reloaded.reload_changed()).await?;
+    tokio::task::spawn_blocking(move || reloaded.reload_next_changed()).await?;
     match updater {
         Some(updater) => updater.refresh(certificates).await,
         None => Ok(()),
@@ -184,6 +190,13 @@ struct HostCertificateUpdater {
     first_host: String,
     /// The certificates from ACME, by host.
     installed_certificates: HashMap<String, InstalledCertificate>,
+    /// The engine and the fingerprint of the settings from which the hosts and the uploads were last taken.
+    followed_engine: Weak<Engine>,
+    followed_settings: Option<(u64, u64)>,
+    /// The hosts without configured files, sorted.
+    acme_hosts: Vec<String>,
+    /// The index of the host whose turn is next.
+    next_acme_host: usize,
     running_router: RunningRouter,
 }
 
@@ -198,6 +211,32 @@ impl HostCertificateUpdater {
     /// Follows the current list of hosts, and installs their uploaded certificates and those from ACME.
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
         let engine = self.running_router.router.engine().clone();
+        let settings = Some(self.running_router.store.settings_fingerprint().await?);
+        let mut due = Vec::new();
+        if self.followed_engine.as_ptr() != Arc::as_ptr(&engine) || self.followed_settings != settings {
+            due = self.follow_hosts(certificates, engine.clone()).await?;
+            self.followed_engine = Arc::downgrade(&engine);
+            self.followed_settings = settings;
+        }
+        for _ in 0..HOSTS_PER_REFRESH.min(self.acme_hosts.len()) {
+            let index = self.next_acme_host % self.acme_hosts.len();
+            due.push(self.acme_hosts[index].clone());
+            self.next_acme_host = index + 1;
+        }
+        let mut outcome = Ok(());
+        for host in due {
+            // One host's failure must not hold up the others' renewals.
+            outcome = outcome.and(self.install_from_acme(certificates, host).await);
+        }
+        outcome
+    }
+
+    /// Loads the hosts' certificates and the uploads. Returns the new hosts that may have a certificate from ACME.
+    async fn follow_hosts(
+        &mut self,
+        certificates: &HttpsCertificates,
+        engine: Arc<Engine>,
+    ) -> Result<Vec<String>, Error> {
         let mut hosts = Vec::from_iter(engine.routes().domains(DomainKind::Host).map(str::to_owned));
         let entries = Entry::read_all(&self.running_router.store).await?;
         let updated = certificates.clone();
@@ -214,12 +253,9 @@ impl HostCertificateUpdater {
         hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
         // The hosts are sorted.
         self.installed_certificates.retain(|host, _| hosts.binary_search(host).is_ok());
-        let mut outcome = Ok(());
-        for host in hosts {
-            // One host's failure must not hold up the others' renewals.
-            outcome = outcome.and(self.install_from_acme(certificates, host).await);
-        }
-        outcome
+        let previous = std::mem::replace(&mut self.acme_hosts, hosts.clone());
+        hosts.retain(|host| previous.binary_search(host).is_err());
+        Ok(hosts)
     }
 
     /// Installs the host's ACME certificate from the database, if it is new.

@@ -12,6 +12,8 @@ use vesta_connection_manager::ManagerControl;
 #[derive(Default)]
 pub(super) struct ReportExchange {
     parts: ReportParts,
+    /// The manager's count of changes when `parts` got its certificates.
+    certificate_change_count: Option<u64>,
     /// The version of the parts that each linked router has, by its id. Routers of earlier releases have no entry.
     known_versions: HashMap<u64, String>,
     /// The router whose settings this manager follows: the first that has answered the last report with a hash.
@@ -27,7 +29,11 @@ impl ReportExchange {
         report: Report,
         settings: &[Entry],
     ) -> Option<Vec<Directive>> {
-        self.parts.set_certificates(certificates(control));
+        let change_count = Some(control.certificate_change_count());
+        if change_count != self.certificate_change_count {
+            self.parts.set_certificates(certificates(control));
+            self.certificate_change_count = change_count;
+        }
         self.parts.set_log_lines(&report);
         // Routers that are no longer linked are forgotten, because they may restart.
         let known_versions = std::mem::take(&mut self.known_versions);
