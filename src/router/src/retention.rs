@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_common::jobs::Schedule;
 use vesta_common::pacing::rest_after;
+use vesta_engine::message_store::StoredId;
 use vesta_engine::store::{DomainRetention, Expiry, PruningPart, PruningTask};
 use vesta_engine::{DomainKind, StoreError, Timestamp};
 use vesta_wire::ids::shard_of;
@@ -19,6 +20,11 @@ use crate::clock;
 use crate::router::Router;
 
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+/// A pass visits each domain that has a retention. Beyond this many, passes get rarer, so that their cost per minute stays
+/// the same.
+const DOMAINS_PER_INTERVAL: usize = 500;
+/// The store ignores a cutoff that is a day old.
+const INTERVALS_PER_PASS_MAX: usize = 60;
 /// The most entries that one step deletes. On SQLite, messages wait for each of its statements.
 const ENTRIES_PER_STEP: u32 = 1_000;
 
@@ -29,13 +35,24 @@ pub async fn run(router: Arc<Router>) {
     let mut next_pass = Instant::now();
     loop {
         schedule.wait(next_pass.saturating_duration_since(Instant::now())).await;
-        next_pass = Instant::now() + PRUNE_INTERVAL;
         let now = clock::now();
+        next_pass = Instant::now() + pass_interval(count_domains_with_retention(&router, now));
         match find_tasks(&router, now).await {
-            Ok(tasks) => work_round_robin(tasks.iter().collect(), |task| step(&router, task, now)).await,
+            Ok(tasks) => work_round_robin(tasks.iter().collect(), next_pass, |task| step(&router, task, now)).await,
             Err(error) => tracing::warn!(%error, "cannot find the archives to prune; will retry"),
         }
     }
+}
+
+fn count_domains_with_retention(router: &Router, now: Timestamp) -> usize {
+    let engine = router.engine();
+    let domains = [DomainKind::Host, DomainKind::Service].into_iter().flat_map(|kind| engine.routes().domains(kind));
+    domains.filter(|domain| engine.archive_cutoff(domain, now) > StoredId(0)).count()
+}
+
+fn pass_interval(domain_count: usize) -> Duration {
+    let intervals = domain_count.div_ceil(DOMAINS_PER_INTERVAL).clamp(1, INTERVALS_PER_PASS_MAX);
+    PRUNE_INTERVAL * intervals as u32
 }
 
 fn own_part(router: &Router) -> PruningPart {
@@ -67,8 +84,11 @@ async fn find_tasks(router: &Router, now: Timestamp) -> Result<Vec<PruningTask>,
 
 /// Takes one step of each task, and further ones until the next pass is due. So one domain's backlog delays neither
 /// the other domains nor the next cutoffs.
-async fn work_round_robin<T: Copy, F: Future<Output = bool>>(mut tasks: VecDeque<T>, mut step: impl FnMut(T) -> F) {
-    let next_pass = Instant::now() + PRUNE_INTERVAL;
+async fn work_round_robin<T: Copy, F: Future<Output = bool>>(
+    mut tasks: VecDeque<T>,
+    next_pass: Instant,
+    mut step: impl FnMut(T) -> F,
+) {
     while let Some(task) = tasks.pop_front() {
         let started = Instant::now();
         let has_more = step(task).await;
@@ -116,7 +136,7 @@ mod tests {
     /// Runs a pass in which each step takes `step_time`, and returns the task of each step.
     async fn pass(step_time: Duration) -> Vec<&'static str> {
         let mut steps = Vec::new();
-        let pass = work_round_robin(["endless", "small"].into(), |task| {
+        let pass = work_round_robin(["endless", "small"].into(), Instant::now() + PRUNE_INTERVAL, |task| {
             steps.push(task);
             async move {
                 tokio::time::sleep(step_time).await;
@@ -125,6 +145,12 @@ mod tests {
         });
         tokio::time::timeout(PRUNE_INTERVAL + 4 * step_time, pass).await.expect("the pass ends");
         steps
+    }
+
+    #[test]
+    fn passes_get_rarer_with_many_domains() {
+        let minutes = [0, 500, 501, 5_000, 1_000_000].map(|count| pass_interval(count).as_secs() / 60);
+        assert_eq!(minutes, [1, 1, 2, 10, 60]);
     }
 
     #[tokio::test(start_paused = true)]
