@@ -136,8 +136,19 @@ impl ShardDelivery {
 
     /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session
     /// may have missed presence.
-    pub fn attach_resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
+    ///
+    /// `answer` tells the manager of the resumption. It runs under the mailboxes' lock: the answer must precede the
+    /// retransmitted stanzas, and the client's next stanza would be ignored if it found the old epoch.
+    pub fn attach_resumed(
+        &self,
+        key: SessionKey,
+        link: Arc<ManagerHandle>,
+        attempt: u64,
+        delivered: Sequence,
+        answer: impl FnOnce(),
+    ) -> bool {
         let mut sessions = self.mailboxes.lock();
+        answer();
         let Some(mailbox) = sessions.as_mut().and_then(|all| all.get_mut(&key.number)) else { return false };
         mailbox.epoch = Epoch(key.epoch);
         mailbox.resume_attempt = attempt;

@@ -145,9 +145,25 @@ fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
     let (delivery, link, _receiver) = bound_session(8);
     assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
-    delivery.attach_resumed(SessionKey { epoch: 2, ..SESSION_KEY }, link, 2, Sequence(0));
+    delivery.attach_resumed(SessionKey { epoch: 2, ..SESSION_KEY }, link, 2, Sequence(0), || ());
     assert!(delivery.fence_old_stream(SESSION_KEY).is_none());
     assert_eq!(delivery.register_frame(1, Epoch(2), Sequence(1), None), Some(FrameArrival::Next));
+}
+
+/// P1: the client can send a stanza before the thread that has answered its resumption runs again.
+#[test]
+fn stanza_that_directly_follows_a_resumption_is_registered() {
+    let (delivery, link, _receiver) = bound_session(8);
+    assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
+    let arrival = std::thread::scope(|scope| {
+        let mut client = None;
+        delivery.attach_resumed(SessionKey { epoch: 2, ..SESSION_KEY }, link, 1, Sequence(0), || {
+            client = Some(scope.spawn(|| delivery.register_frame(1, Epoch(2), Sequence(1), None)));
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        });
+        client.expect("the resumption is answered").join().expect("the client's thread ends")
+    });
+    assert_eq!(arrival, Some(FrameArrival::Next));
 }
 
 #[test]
@@ -185,7 +201,7 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
         guard.join(&AckGuard::none());
         delivery.deliver(&[SESSION_KEY], &stanza, &guard);
         let resumed = SessionKey { epoch: 2, ..SESSION_KEY };
-        delivery.attach_resumed(resumed, new.clone(), 1, Sequence(0));
+        delivery.attach_resumed(resumed, new.clone(), 1, Sequence(0), || ());
         while next_delivery(&delivery, &new).is_some() {}
 
         assert!(delivery.on_link_lost(&old, &old.mark_closed()));

@@ -372,8 +372,7 @@ impl Failover {
         self.unacked_sessions.insert(key);
         self.router.metrics.sessions_resumed.inc();
         self.report_activity(key, Activity::Resumed);
-        // The answer must precede the retransmitted stanzas.
-        resume.answer(Ok(ResumedSession {
+        let resumed = ResumedSession {
             bound_session: self.bound_session(key, jid),
             resumption_timeout_seconds: resumption.timeout_seconds,
             last_accepted: settled.accepted_up_to,
@@ -382,9 +381,10 @@ impl Failover {
             sent_before_enable: Sequence(resumption.outbound_sequence_base),
             received_messages: self.delivery.delivered_messages(key, last_delivered),
             high_water_marks: self.delivery.high_water_marks(key, last_delivered),
-        }));
+        };
+        let answer = || resume.answer(Ok(resumed));
         let may_have_missed_presence =
-            self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered);
+            self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered, answer);
         if may_have_missed_presence {
             self.refresh_presence(key);
         }
