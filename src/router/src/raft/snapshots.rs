@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::RaftSnapshotBuilder;
@@ -10,7 +11,12 @@ use parking_lot::{Mutex, RwLock};
 use super::disk::{Change, GroupDisk};
 use super::settings::RaftSettings;
 use super::types::{LogId, Snapshot, SnapshotMeta, Types};
+use crate::clock;
 use crate::metrics::raft::RAFT_METRICS;
+
+/// Many times what encoding and writing take, so that two replicas rarely overlap.
+const STAGGER_PER_MEBIBYTE: Duration = Duration::from_millis(400);
+const STAGGER_MAX: Duration = Duration::from_secs(8);
 
 /// Encodes a captured state.
 pub type SnapshotEncoder = Box<dyn FnOnce() -> Bytes + Send + Sync>;
@@ -32,6 +38,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let (meta, encoder) = self.captured.take().ok_or_else(|| io::Error::other("the snapshot is built already"))?;
+        self.snapshots.stagger().await;
         let snapshot = self.snapshots.save(meta, encoder).await?;
         RAFT_METRICS.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
         Ok(snapshot)
@@ -62,6 +69,17 @@ impl SnapshotStore {
 
     pub(super) fn current(&self) -> Option<Snapshot> {
         self.current.read().clone()
+    }
+
+    /// Waits for a random time that grows with the state. All replicas capture at the same entry, and a commit would
+    /// find no quorum with an idle disk if they all wrote at once.
+    async fn stagger(&self) {
+        let previous_bytes = self.current().map_or(0, |current| current.snapshot.len());
+        let mebibytes = u32::try_from(previous_bytes >> 20).unwrap_or(u32::MAX);
+        if mebibytes > 0 {
+            let longest = STAGGER_PER_MEBIBYTE.saturating_mul(mebibytes).min(STAGGER_MAX);
+            tokio::time::sleep(clock::random_duration(Duration::ZERO, longest)).await;
+        }
     }
 
     /// Returns the snapshot when it, or a newer one, is durable: only then may the entries it covers be purged.

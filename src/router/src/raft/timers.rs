@@ -74,6 +74,12 @@ impl LastLeaderContact {
         self.0.last_contact.lock().map(|contact| contact.at)
     }
 
+    /// The time until the leader's lease ends, unless it has ended.
+    fn remaining_lease(&self, lease: Duration) -> Option<Duration> {
+        let remaining = (self.time()? + lease).saturating_duration_since(clock::monotonic_now());
+        if remaining.is_zero() { None } else { Some(remaining) }
+    }
+
     /// Whether the last contact was within `time`.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
         self.time().is_some_and(|last| clock::monotonic_now() < last + time)
@@ -105,7 +111,11 @@ pub(crate) async fn run<M: Machine>(
             let server = server.borrow_and_update();
             (server.state, server.membership_config.nodes().count() == 1)
         };
-        let election_wait = election_timer.remaining(&last_contact, settings.lease_duration());
+        // The groups of one leader get their heartbeats together. Waking at the end of the lease, and not after each
+        // group's random timeout, lets an idle node check them all at once.
+        let election_wait = last_contact
+            .remaining_lease(settings.lease_duration())
+            .unwrap_or_else(|| election_timer.remaining(&last_contact, settings.lease_duration()));
         let expiry = async {
             match state {
                 ServerState::Leader if !is_alone => {
@@ -153,7 +163,7 @@ pub(crate) async fn run<M: Machine>(
             election_timer = ElectionTimer::new(&settings);
             raft.trigger().elect(WITH_PRE_VOTE).await
         } else {
-            // A leader has made contact during the sleep.
+            // Only the lease has ended, or a leader has made contact during the sleep.
             continue;
         };
         if triggered.is_err() {
