@@ -88,6 +88,7 @@ impl RightsLookup for ListedNames {
 impl NameGuard for ListedNames {
     async fn release(&self, name: &BareJid) -> std::result::Result<(), AccountError> {
         let admin = self.admin()?;
+        admin.router.inspection.usage.release_name(name);
         if admin.is_listed_in_file(name) && !self.is_retired(name).await? {
             admin.store.put_setting(&digest(name.as_str()), RETIRED_KEY, Some(""), now()).await?;
             tracing::warn!(account = %name, "the configuration file names a removed or renamed account; correct it");

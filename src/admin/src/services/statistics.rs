@@ -116,9 +116,8 @@ pub(crate) fn client_name(session: &Session) -> String {
     site.or_else(prefix).unwrap_or("unknown").chars().take(CLIENT_NAME_CHARS_MAX).collect()
 }
 
-/// Flushes for an administrator who wants current figures, and so also applies activity that is not due yet.
-pub(crate) async fn flush_on_request(admin: &Admin) -> Result<()> {
-    flush(admin).await?;
+/// For an administrator who wants current figures, applies the flushed activity that is not due yet.
+pub(crate) async fn apply_activity_early(admin: &Admin) -> Result<()> {
     apply_activity(admin, now() + DAY_MS, ACTIVITY_PER_REQUEST_MAX).await
 }
 
@@ -127,7 +126,7 @@ async fn apply_activity(admin: &Admin, due_at: u64, limit: usize) -> Result<()> 
 }
 
 /// Adds this router's counts to the database.
-async fn flush(admin: &Admin) -> Result<()> {
+pub(crate) async fn flush(admin: &Admin) -> Result<()> {
     // The counts by host, metric and subject.
     let mut sums = BTreeMap::<(String, &str, String), u64>::new();
     let mut active = BTreeMap::new();
@@ -147,7 +146,9 @@ async fn flush(admin: &Admin) -> Result<()> {
         for (account, count) in &counts.logins {
             let Ok(account) = BareJid::parse(account) else { continue };
             add(account.domain(), "logins", "", *count);
-            active.insert(account.to_string(), newest_client_name(admin, &account));
+            if !counts.released_names.contains(account.as_str()) {
+                active.insert(account.to_string(), newest_client_name(admin, &account));
+            }
         }
     }
 

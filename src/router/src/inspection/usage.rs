@@ -1,5 +1,7 @@
 //! Counts messages and logins in memory, until the administration layer adds them to the statistics in the database.
 
+use std::collections::BTreeSet;
+
 use parking_lot::Mutex;
 use vesta_wire::ShardId;
 use vesta_xmpp::hash::HashMap;
@@ -19,6 +21,8 @@ pub struct UsageCounts {
     pub messages_by_room: HashMap<Box<str>, u64>,
     /// New sessions, by account.
     pub logins: HashMap<Box<str>, u64>,
+    /// Those names in `logins` whose account has been removed or renamed since its last login.
+    pub released_names: BTreeSet<Box<str>>,
 }
 
 /// In-memory counts of messages and logins that are not yet in the database.
@@ -52,7 +56,19 @@ impl UsageCounters {
     }
 
     pub(crate) fn count_login(&self, shard: ShardId, account: &BareJid) {
-        increment_count(&mut self.stripe(shard).lock().logins, account.as_str());
+        let mut counts = self.stripe(shard).lock();
+        increment_count(&mut counts.logins, account.as_str());
+        counts.released_names.remove(account.as_str());
+    }
+
+    /// Keeps the logins so far from counting as the activity of the name's next owner.
+    pub fn release_name(&self, name: &BareJid) {
+        for stripe in &self.0 {
+            let mut counts = stripe.lock();
+            if counts.logins.contains_key(name.as_str()) {
+                counts.released_names.insert(name.as_str().into());
+            }
+        }
     }
 
     /// Returns and resets the counts since the last call, as one `UsageCounts` per lock stripe.

@@ -1,6 +1,7 @@
 //! The table's columns for a name's next owner, who is new, renamed or imported. The search cannot tell two owners
 //! apart, so these tests use what a removal has left, and check that it stays the earlier owner's.
 
+use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Options};
 
 use super::scene::publish;
@@ -220,6 +221,17 @@ async fn directed_presence_to_an_earlier_owner_does_not_count_for_the_next() {
         }
         assert_shows(&heir.news().await, &["for-the-heir"], &["for-the-first"]);
     }
+}
+
+#[tokio::test]
+async fn login_just_before_a_removal_is_not_the_next_owners_activity() {
+    let site = Site::start().await;
+    let ann = site.register("ann").await;
+    site.remove(&ann).await;
+    site.server.endpoints.add_user(ANN).await;
+    site.ctl(&format!("analytics refresh {DOMAIN}")).await;
+    let heir: Value = serde_json::from_str(&site.ctl(&format!("--json user show {ANN}")).await).expect("JSON");
+    assert_eq!(heir["last_seen"], Value::Null, "{heir}");
 }
 
 #[tokio::test]

@@ -123,6 +123,7 @@ async fn list_client_usage(call: Call, OneDomain { domain }: OneDomain) -> Resul
 async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     call.require_host(domain.as_str())?;
     call.query_all_routers::<()>(Request::FlushStatistics).await?;
+    statistics::apply_activity_early(&call).await?;
     statistics::roll_up(&call, domain.as_str()).await?;
     let refresh_count = call.increment_counter(&format!("storage of {domain}"), STORAGE_INTERVAL_SECONDS).await?;
     let is_first_in_interval = refresh_count == 1;

@@ -116,7 +116,7 @@ impl Admin {
             Request::Jobs(action) => json!(super::jobs::apply_locally(self, &action).await),
             Request::RefreshSettings => json!(self.refresh_settings().await?),
             Request::Plugins => json!(self.plugin_hub.statuses()),
-            Request::FlushStatistics => json!(crate::services::statistics::flush_on_request(self).await?),
+            Request::FlushStatistics => json!(crate::services::statistics::flush(self).await?),
         })
     }
 }
