@@ -185,3 +185,18 @@ async fn activity_is_applied_once_a_day_and_counts_for_its_own_day() {
     site.store.close().await;
     database.remove().await;
 }
+
+/// A restore puts appended attempts into `login_history`.
+#[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
+async fn last_seen_follows_a_login_that_is_not_appended() {
+    let database = TestDatabase::postgres().await;
+    let site = Site::open(&database.url(), 10).await;
+    let at_console = StoredLogin { method: "console".into(), ..login(1, "success", site.morning + 2) };
+    let logins = [login(1, "success", site.morning), login(1, "locked", site.morning + 1), at_console];
+    site.store.add_logins(&logins).await.expect("writes");
+    let user = site.store.user(&jid("1@a.example")).await.expect("reads").expect("exists");
+    assert_eq!(user.last_seen_at, Some(site.morning));
+    site.store.close().await;
+    database.remove().await;
+}

@@ -68,16 +68,6 @@ impl SqlStore {
         Ok(database.fetch_rows_with(&BY_OWNER, sql, &[account.as_str().into()]).await?)
     }
 
-    /// The time of an account's last appended XMPP login, if that is after `since`. SASL mechanisms are in upper case.
-    pub(super) async fn last_appended_login(&self, account: &BareJid, since: u64) -> Result<Option<u64>, StoreError> {
-        let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(None) };
-        let sql = "SELECT MAX(last_at) AS last_at FROM login_attempts \
-                   WHERE ARRAY[owner] && ARRAY(SELECT number FROM logs WHERE account = $1) \
-                   AND last_at > $2 AND outcome = 'success' AND method = upper(method) HAVING COUNT(*) > 0";
-        let rows = database.fetch_rows_with(&BY_OWNER, sql, &[account.as_str().into(), since.into()]).await?;
-        rows.first().map(|row| row.number("last_at")).transpose()
-    }
-
     /// Drops the partitions that end by `time`. If they are in use, as during a backup, a later call drops them.
     pub(super) async fn drop_login_partitions(&self, time: u64) -> Result<(), StoreError> {
         let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(()) };

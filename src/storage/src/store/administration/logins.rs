@@ -166,6 +166,12 @@ impl SqlStore {
         Ok(to_entries(rows.iter().map(read).collect::<Result<_, StoreError>>()?))
     }
 
+    /// The time of an account's last login with a client. SASL mechanisms are in upper case.
+    pub(super) async fn last_xmpp_login(&self, account: &BareJid) -> Result<Option<u64>, StoreError> {
+        let is_xmpp_login = |it: &StoredLogin| it.outcome == SUCCESS && !it.method.starts_with(char::is_lowercase);
+        Ok(self.logins(account).await?.into_iter().find(is_xmpp_login).map(|login| login.last_at))
+    }
+
     /// Deletes one batch of the rows that are older than `time`. Returns whether there were any. Appended rows are
     /// dropped once their whole partition is older.
     pub async fn delete_logins_before(&self, time: u64) -> Result<bool, StoreError> {

@@ -40,8 +40,7 @@ impl SqlStore {
         let rows = self.query(sql, &[account.as_str().into()]).await?;
         let Some(mut user) = rows.first().map(read_user).transpose()? else { return Ok(None) };
         // A large site records activity only once a day.
-        let last_login = self.last_appended_login(account, user.last_seen_at.unwrap_or(0)).await?;
-        user.last_seen_at = last_login.or(user.last_seen_at);
+        user.last_seen_at = user.last_seen_at.max(self.last_xmpp_login(account).await?);
         Ok(Some(user))
     }
 
