@@ -163,12 +163,14 @@ async fn load_from_worker(
     limit: Value<'_>,
 ) -> Result<Option<MessageStoreState>, DatabaseFault> {
     let owner = Value::Integer(owner);
-    let sql = "SELECT id, ingress, origin, (SELECT COUNT(*) FROM log_entries WHERE owner = $1 AND waiting) AS waiting \
-               FROM log_entries WHERE owner = $1 ORDER BY id DESC LIMIT $2";
+    // One statement, because each costs the coordinator a round trip. Its snapshot has either the entries that pruning
+    // deletes, or the `last_id` that pruning has raised before.
+    let sql = "SELECT e.id, e.ingress, e.origin, w.waiting, \
+               COALESCE((SELECT last_id FROM message_claims WHERE owner = $1), 0) AS last_id \
+               FROM (SELECT COUNT(*) AS waiting FROM log_entries WHERE owner = $1 AND waiting) w \
+               LEFT JOIN (SELECT id, ingress, origin FROM log_entries WHERE owner = $1 ORDER BY id DESC LIMIT $2) e ON TRUE";
     let entries = connection.fetch_rows(sql, &[owner, limit]).await?;
-    // Pruning raises `last_id` before it deletes entries, so read it after them.
-    let claim = connection.fetch_rows("SELECT last_id FROM message_claims WHERE owner = $1", &[owner]).await?.pop();
-    let last_id = Value::Integer(claim.map_or(Ok(0), |row| row.get("last_id"))?);
+    let last_id = Value::Integer(entries.first().map_or(Ok(0), |row| row.get("last_id"))?);
     let sql = "SELECT GREATEST(last_id, $2) AS last_id FROM logs WHERE number = $1";
     let rows = connection.fetch_rows(sql, &[owner, last_id]).await?;
     let Some(log) = rows.first() else { return Ok(None) };
