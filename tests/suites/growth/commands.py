@@ -131,8 +131,10 @@ def groups(call, n):
     for variant, name in {"small": old, "large": LARGE_GROUP}.items():
         for command in ("group.get", "group.show", "group.properties", "group.rooms", "group.bookmarks"):
             call(f"{command} {variant}", name=name)
-        call(f"group.add {variant}", name=name, accounts=[user(n + 12)])
-        call(f"group.remove {variant}", name=name, accounts=[user(n + 12)])
+        # Twice, because a restarted router's first write also reads the catalog.
+        for _ in range(2):
+            call(f"group.add {variant}", name=name, accounts=[user(n + 12)])
+            call(f"group.remove {variant}", name=name, accounts=[user(n + 12)])
     call("group.create", name=new)
     call("group.update", name=old, description="Other")
     call("group.configure", name=old, label=f"Label {n}")

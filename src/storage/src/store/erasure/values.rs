@@ -69,6 +69,10 @@ impl SqlStore {
         if prefix != INDEXED_PREFIX {
             return self.data_with_prefix(owner, prefix).await;
         }
+        // A domain's word is empty, which every invitation has.
+        if account.local().is_none() {
+            return Ok(Vec::new());
+        }
         // `;` follows `:` in ASCII, so the range covers all keys with the prefix. No index can serve `account || ''`,
         // so the lookup goes by the name `$1` and only filters by the owner `$2`.
         let sql = "SELECT m.key, (SELECT value FROM account_data d WHERE d.account = m.account AND d.key = m.key) AS value \
@@ -85,6 +89,9 @@ impl SqlStore {
     ) -> Result<Option<BTreeSet<String>>, StoreError> {
         if prefix != INDEXED_PREFIX {
             return Ok(None);
+        }
+        if account.local().is_none() {
+            return Ok(Some(BTreeSet::new()));
         }
         let sql = "SELECT DISTINCT account || '' AS account FROM value_mentions \
                    WHERE name = $1 AND key > 'invitation:' AND key < 'invitation;'";
