@@ -96,6 +96,12 @@ def generate(site: Site, data: Path, url: str | None, has_search_index: bool = T
         accounts.writelines(map(account_line, range(site.accounts)))
 
 
+def add_domains(url: str, count: int) -> None:
+    """Stores what `domain.add` does."""
+    names = f"SELECT 'tenant' || n || '.invalid', 'host', '', 0 FROM generate_series(1, {count}) n"
+    sql(url, f"INSERT INTO runtime_settings (scope, key, value, changed_at) {names}")
+
+
 def main() -> None:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("data", type=Path, help="the data directory, for SQLite, the files and accounts.tsv")

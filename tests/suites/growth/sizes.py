@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from clock import adjustable_clock
 from deployment import Deployment, wait_until
-from generate import generate
+from generate import add_domains, generate
 from levels import cluster_total
 from meter import Meter
 from programs import postgres, sql
@@ -55,12 +55,6 @@ class Size:
 
 
 CLUSTER = Size(domains=20, sessions=50, sleeping_phones=50, shards=6)
-
-
-def add_domains(url, count):
-    """Stores what `domain.add` does."""
-    names = f"SELECT 'tenant' || n || '.invalid', 'host', '', 0 FROM generate_series(1, {count}) n"
-    sql(url, f"INSERT INTO runtime_settings (scope, key, value, changed_at) {names}")
 
 
 def add_room_of_all_accounts(deployment, accounts):

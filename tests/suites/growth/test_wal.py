@@ -41,11 +41,23 @@ def test_login_and_resumption_write_little_wal(tmp_path):
         phones[number].resume()
         phones[number].drop()
 
+    def log_out(number):
+        phones[number].resume()
+        phones[number].log_out()
+
+    def send_message(number):
+        phones[number].resume()
+        phones[number].say(user(number + 50))
+        phones[number].ping()
+        phones[number].drop()
+
     with postgres("autovacuum = off", fsync="off") as url:
         generate(SITE, tmp_path, url)
+        # An account's first login converts its imported vCard, once.
+        sql(url, "DELETE FROM account_data WHERE key = 'vcard'")
         with Deployment(tmp_path, url) as deployment:
             deployment.catch_up()
             sql(url, "VACUUM ANALYZE")
-            costs = {it.__name__: wal_bytes_per_account(url, it) for it in (log_in, resume)}
+            costs = {it.__name__: wal_bytes_per_account(url, it) for it in (log_in, resume, send_message, log_out)}
     print(costs)
-    assert max(costs.values()) <= WAL_BYTES_MAX, costs
+    assert max(costs["log_in"], costs["resume"]) <= WAL_BYTES_MAX, costs
