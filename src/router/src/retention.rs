@@ -20,8 +20,8 @@ use crate::clock;
 use crate::router::Router;
 
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
-/// A pass visits each domain that has a retention. Beyond this many, passes get rarer, so that their cost per minute stays
-/// the same.
+/// A pass visits each domain that has a retention. Beyond this many, passes get rarer, so that their cost per minute
+/// stays the same.
 const DOMAINS_PER_INTERVAL: usize = 500;
 /// The store ignores a cutoff that is a day old.
 const INTERVALS_PER_PASS_MAX: usize = 60;

@@ -3,8 +3,8 @@
 //! [`Session::directed`] has only names, and no index finds the sessions that list a name when it gets a new owner. So
 //! the session also keeps a short hash of each local recipient's permanent id, which is compared on use.
 //!
-//! A session is *unchecked* if some ids are missing: they did not fit into the slot, the database was unavailable, or an
-//! earlier release recorded the names. Its names then count for whoever has them.
+//! A session is *unchecked* if some ids are missing: they did not fit into the slot, the database was unavailable, or
+//! an earlier release recorded the names. Its names then count for whoever has them.
 
 use bytes::Bytes;
 use vesta_xmpp::hash::digest128;
@@ -68,7 +68,7 @@ impl Context<'_> {
         address.local().is_some() && self.routes.is_host(address.domain())
     }
 
-    /// The hash of a name and its present owner. `None` while the database is unavailable, which must not stop presence.
+    /// The hash of a name and its present owner. `None` during a database outage, which must not stop presence.
     async fn owner_hash(&self, name: &Jid) -> Option<Hash> {
         if self.store().is_away() {
             return None;

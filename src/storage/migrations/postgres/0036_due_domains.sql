@@ -11,7 +11,7 @@ CREATE INDEX IF NOT EXISTS accounts_awaiting_approval ON accounts (created_at) W
 CREATE INDEX IF NOT EXISTS runtime_settings_by_time ON runtime_settings (changed_at);
 
 -- step
--- The last 100 changes of `runtime_settings`. `store/administration/settings_cache.rs` explains them.
+-- The last 100 changes of `runtime_settings`. `store/administration/settings_changes.rs` explains them.
 CREATE TABLE IF NOT EXISTS settings_changes (
     number     BIGINT NOT NULL PRIMARY KEY,
     nonce      BIGINT NOT NULL,

@@ -7,7 +7,7 @@ CREATE INDEX accounts_awaiting_approval ON accounts (created_at) WHERE domain LI
 
 CREATE INDEX runtime_settings_by_time ON runtime_settings (changed_at);
 
--- The last 100 changes of `runtime_settings`. `store/administration/settings_cache.rs` explains them.
+-- The last 100 changes of `runtime_settings`. `store/administration/settings_changes.rs` explains them.
 CREATE TABLE settings_changes (
     number     INTEGER NOT NULL PRIMARY KEY,
     nonce      INTEGER NOT NULL DEFAULT (abs(random() / 2)),

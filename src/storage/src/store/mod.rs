@@ -21,6 +21,7 @@ mod rename;
 pub mod rollback;
 pub mod search;
 pub mod secrets;
+mod settings_cache;
 mod sql_store;
 mod values_by_key;
 mod worker_values;

@@ -9,7 +9,7 @@
 //! - [`recovery_emails`]: the addresses for password reset links
 //! - `idempotency_keys`: the keys of requests that must take effect once
 //! - `port`: the statements available to modules' commands
-//! - [`settings`]: run-time settings, domains and bans
+//! - [`settings`], `settings_changes`: run-time settings, domains and bans; reading only their changes
 //! - `domains`: what is stored under a domain's name
 //! - [`webhooks`]: the webhooks' queue
 //! - [`statistics`], `roll_up`: daily statistics; those that are derived from the counts of accounts
@@ -29,7 +29,7 @@ pub mod recovery_emails;
 mod reports;
 mod roll_up;
 pub mod settings;
-pub(crate) mod settings_cache;
+mod settings_changes;
 pub mod statistics;
 pub mod user_index;
 pub mod user_search;

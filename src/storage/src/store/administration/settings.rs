@@ -5,23 +5,11 @@ use vesta_engine::StoreError;
 use crate::database::{Database, OPERATION_TIMEOUT, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
+pub use crate::store::settings_cache::StoredSetting;
 
 const DELETE_SETTING: &str = "DELETE FROM runtime_settings WHERE scope = $1 AND key = $2";
 const UPSERT_SETTING: &str = "INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES ($1, $2, $3, $4) \
     ON CONFLICT (scope, key) DO UPDATE SET value = excluded.value, changed_at = excluded.changed_at";
-
-/// A row of the run-time settings table.
-#[derive(Clone, Debug)]
-pub struct StoredSetting {
-    /// The domain that the setting applies to, or empty for all domains.
-    pub scope: String,
-    /// The setting's key.
-    pub key: String,
-    /// The setting's value, as text.
-    pub value: String,
-    /// The time of the last change, in milliseconds since the Unix epoch.
-    pub changed_at: u64,
-}
 
 impl SqlStore {
     /// All run-time settings, sorted by scope and key. A random value stands in for a secret that cannot be decrypted.

@@ -1,7 +1,7 @@
 //! Deletes the rows of the index `message_holders` whose messages are gone.
 //!
-//! A row is obsolete when its store has no message up to the end of its range. A later message lies beyond that range, so
-//! its writer adds the row again, whatever it has cached.
+//! A row is obsolete when its store has no message up to the end of its range. A later message lies beyond that range,
+//! so its writer adds the row again, whatever it has cached.
 
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;

@@ -2,8 +2,8 @@
 //! maintains.
 //!
 //! `stores` lists all message stores, `backfill` indexes their messages and knows whether the index is complete,
-//! `lookup` uses it, `cleanup` deletes the rows of erased accounts, and `expiry` those of expired messages. `workers` has
-//! their statements for Citus.
+//! `lookup` uses it, `cleanup` deletes the rows of erased accounts, and `expiry` those of expired messages. `workers`
+//! has their statements for Citus.
 
 pub(crate) mod backfill;
 pub(crate) mod cleanup;

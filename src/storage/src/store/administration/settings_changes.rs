@@ -1,18 +1,17 @@
-//! Keeps the rows of the run-time settings in memory, and reads only those that have changed.
+//! Updates the cached rows of the run-time settings, and reads only those that have changed.
 //!
-//! Triggers log each change in `settings_changes`. An entry names a row by its `changed_at`, before or after the change,
-//! so that the log holds no address. The cache replaces all of its rows that have a logged time. If the log no longer has
-//! the cache's last entry, as after many changes or a restore, all rows are read again.
+//! Triggers log each change in `settings_changes`. An entry names a row by its `changed_at`, before or after the
+//! change, so that the log holds no address. The cache replaces all of its rows that have a logged time. If the log no
+//! longer has the cache's last entry, as after many changes or a restore, all rows are read again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use vesta_engine::StoreError;
 
-use super::settings::StoredSetting;
 use crate::database::Row;
 use crate::store::SqlStore;
+use crate::store::settings_cache::{CachedSettings, Fingerprint, StoredSetting};
 
 /// The log from the entry `$1` on, and the present rows for the later entries. One statement sees both at one moment.
 const SELECT_CHANGES: &str = "SELECT number, nonce, changed_at, '' AS scope, '' AS key, '' AS value \
@@ -20,20 +19,7 @@ const SELECT_CHANGES: &str = "SELECT number, nonce, changed_at, '' AS scope, '' 
     UNION ALL SELECT 0, 0, changed_at, scope, key, value FROM runtime_settings \
     WHERE changed_at IN (SELECT changed_at FROM settings_changes WHERE number > $1)";
 
-/// An entry's number, and the random number that tells it from that entry in another history of the database.
-type Fingerprint = (u64, u64);
-
 const EMPTY_LOG: Fingerprint = (0, 0);
-
-#[derive(Default)]
-pub(crate) struct SettingsCache(Mutex<Option<Arc<CachedSettings>>>);
-
-struct CachedSettings {
-    /// The rows are at least as new as this entry.
-    fingerprint: Fingerprint,
-    /// Sorted by scope and key.
-    rows: Vec<StoredSetting>,
-}
 
 fn read_setting(row: &Row) -> Result<StoredSetting, StoreError> {
     Ok(StoredSetting {
@@ -57,7 +43,7 @@ impl SqlStore {
 
     /// The current rows, with their secrets as stored.
     pub(crate) async fn stored_settings(&self) -> Result<Vec<StoredSetting>, StoreError> {
-        let cached = self.settings_cache.0.lock().clone();
+        let cached = self.settings_cache.lock().clone();
         let updated = match cached {
             Some(cached) => self.update_settings(cached).await?,
             None => None,
@@ -66,7 +52,7 @@ impl SqlStore {
             Some(updated) => updated,
             None => self.read_all_settings().await?,
         };
-        *self.settings_cache.0.lock() = Some(current.clone());
+        *self.settings_cache.lock() = Some(current.clone());
         Ok(current.rows.clone())
     }
 
