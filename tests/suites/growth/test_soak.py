@@ -18,8 +18,11 @@ from visitors import LOBBY, NEWS, Visitor
 
 MINUTES = float(os.environ.get("VESTA_SOAK_MINUTES", "60"))
 VISITORS_PER_DAY = 15
+# A visitor answers no request for an ack while the others are busy.
 # Caches fill and stored data expires within the first third. So do the Raft logs of three shards.
 SETTINGS = """
+clients.ack_timeout = "1 d"
+clients.idle_timeout = "1 d"
 clients.resume_timeout = "3 s"
 storage.cache_size = "1 MiB"
 modules.archive.retention_days = 1
