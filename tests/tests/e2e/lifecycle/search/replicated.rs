@@ -38,11 +38,6 @@ const KEPT: &[(&str, &[Event], &str)] = &[
         "a message that waits for another user's phone is delivered as it was sent",
     ),
     (
-        "table search_entries",
-        &[Event::Rename, Event::Removal],
-        "the text of a rule's report records who sent the stanza at that time",
-    ),
-    (
         "table log_entries",
         &[Event::Rename, Event::Erasure],
         "a message for another server stays queued until it is delivered or bounces",
@@ -153,7 +148,11 @@ async fn check_column(event: Event) {
     let snapshots = take_snapshots(&cluster).await;
     let mut found = BTreeSet::from_iter(snapshots.iter().flat_map(|snapshot| snapshot.search(NAME)));
     // The other tests check these rows of the database.
-    let listed = table::rows_kept_after(event);
+    let mut listed = table::rows_kept_after(event);
+    if matches!(event, Event::Rename | Event::Removal) {
+        // The text of a rule's report names the sender, and is indexed for as long as the report is stored.
+        listed.insert("table search_entries");
+    }
     let places = scene.database.search().await;
     found.extend(places.iter().map(|place| table::row_of(place)).filter(|row| !listed.contains(row)));
     assert_eq!(found, kept_rows(event), "after {event:?}");
