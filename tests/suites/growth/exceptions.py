@@ -81,7 +81,7 @@ BUDGETS = {
     "shards": {"memory": 256 << 10, "tasks": 12},
 }
 
-# The tables that the soak fills for good, with the most rows for one of its days.
+# The tables whose rows the soak keeps permanently, with the most rows for one of its days.
 KEPT_ROWS = {
     # Administrators still see who wrote a removed account's messages. An erasure deletes the row.
     "account_ids": 15,
