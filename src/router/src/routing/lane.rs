@@ -102,6 +102,13 @@ impl<T> Lane<T> {
         self.in_flight.values()
     }
 
+    /// The newest matching item that is not complete, whether it is in flight or not.
+    pub fn newest_mut(&mut self, predicate: impl Fn(&T) -> bool) -> Option<&mut T> {
+        let sent = self.non_blocking_in_flight.values_mut().chain(self.in_flight.values_mut());
+        let unsent = self.refused_items.values_mut().chain(&mut self.returned_by_leader).chain(&mut self.queued);
+        sent.chain(unsent).rfind(|item| predicate(item))
+    }
+
     /// Removes and returns the matching items that are not in flight, oldest first.
     pub fn take_if(&mut self, predicate: impl Fn(&T) -> bool) -> Vec<T> {
         if !self.unsent().any(&predicate) {

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::ShardId;
 use vesta_wire::pool::{PoolSlot, pool_size};
-use vesta_xmpp::Jid;
+use vesta_xmpp::{BareJid, Jid, StanzaType};
 
 use super::lane::{Destination, Lane};
 use super::queued::{ForwardItem, QueuedForward};
@@ -243,6 +243,22 @@ impl Lanes {
         forward
     }
 
+    /// Keeps `guard` pending until each lane has delivered the messages from `sender` that it holds now.
+    pub fn join_guard_to_messages_from(&self, sender: &BareJid, guard: &AckGuard) {
+        let is_from_sender = |item: &QueuedForward| {
+            let (stanza, _) = item.forward.stanza_and_recipients();
+            let is_message = matches!(stanza.kind, StanzaType::Message(_));
+            is_message && stanza.from.as_ref().is_some_and(|from| from.bare_str() == sender.as_str())
+        };
+        for shard in self.shards() {
+            self.with_lane(shard, |lane| {
+                if let Some(item) = lane.newest_mut(is_from_sender) {
+                    item.forward.guard_mut().join(guard);
+                }
+            });
+        }
+    }
+
     /// Records that the shard's leader has refused the frame with this number, so that its item is retransmitted.
     pub fn mark_refused(&self, shard: ShardId, number: u64) {
         self.with_lane(shard, |lane| {
@@ -398,7 +414,7 @@ impl LaneTicket {
 
 #[cfg(test)]
 mod tests {
-    use vesta_xmpp::{Envelope, PresenceType, StanzaType};
+    use vesta_xmpp::{Envelope, PresenceType};
 
     use super::*;
 

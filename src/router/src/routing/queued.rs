@@ -149,9 +149,15 @@ impl ForwardItem {
         }
     }
 
+    pub fn guard_mut(&mut self) -> &mut AckGuard {
+        match self {
+            ForwardItem::Single(routed) => &mut routed.guard,
+            ForwardItem::Broadcast(broadcast) => &mut broadcast.guard,
+        }
+    }
+
     pub fn take_guard(&mut self) -> AckGuard {
-        let (ForwardItem::Single(RoutedStanza { guard, .. }) | ForwardItem::Broadcast(Broadcast { guard, .. })) = self;
-        std::mem::take(guard)
+        std::mem::take(self.guard_mut())
     }
 
     pub fn mark_done(mut self) {

@@ -307,16 +307,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         && is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
     {
         leader.router.metrics.duplicates_dropped.inc();
-        // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first
-        // copy.
-        match stanza.unstored_dedup_key() {
-            Some(key) => ports.await_unlogged(&account.jid, key),
-            None => {
-                for session in ports.sessions(&account.jid) {
-                    leader.delivery.join_guard_to_last_stanza(session.key.number, &guard);
-                }
-            }
-        }
+        await_first_copy(leader, &account.jid, &stanza, &guard, &ports);
         ports.finish();
         return guard.mark_done();
     }
@@ -351,6 +342,26 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     guard.mark_done();
 }
 
+/// Makes a duplicate's `guard` wait until the managers have the first copy, whose own ack guard may be lost by now. For
+/// a service entity, such as a room, the first copy is in the messages that the entity has sent on.
+fn await_first_copy(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, guard: &AckGuard, ports: &ShardPorts) {
+    if is_entity(leader, account) {
+        let guard = guard.clone_for_routing();
+        leader.router.lanes.join_guard_to_messages_from(account, &guard);
+        guard.mark_done();
+    } else if let Some(key) = stanza.unstored_dedup_key() {
+        ports.await_unlogged(account, key);
+    } else {
+        for session in ports.sessions(account) {
+            leader.delivery.join_guard_to_last_stanza(session.key.number, guard);
+        }
+    }
+}
+
+fn is_entity(leader: &ShardLeader, account: &BareJid) -> bool {
+    leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
+}
+
 /// Whether this leader has already handled this frame's stanza, or a later one with the same deduplication key.
 fn is_duplicate_or_superseded(
     leader: &ShardLeader,
@@ -368,7 +379,7 @@ fn is_duplicate_or_superseded(
 /// wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
-    is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
+    is_presence && is_entity(leader, account)
 }
 
 /// A stanza's deduplication key. It omits the session's epoch, because a resumed session continues its sequence
