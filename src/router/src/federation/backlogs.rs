@@ -5,6 +5,9 @@
 //!
 //! A room's position has one entry for each of the peer's occupants, because they join at different times. It is still
 //! stored as one value, and one read of the room's store serves all of them.
+//!
+//! The same value names the occupants that are *at risk*: only this leader has an unarchived message for them, and its
+//! sender no longer waits. The next leader has the room remove them, so that their clients rejoin.
 
 #[cfg(test)]
 mod tests;
@@ -23,6 +26,8 @@ use crate::routing::backlog::{Backlog, is_room_traffic, is_state};
 
 /// The most bytes of stanzas in a peer's backlogs (P7).
 const HELD_BYTES_MAX: usize = 32 << 20;
+/// Takes the place of the id in the stored line of an occupant that is at risk. Earlier releases skip that line.
+const AT_RISK_MARKER: &str = "at-risk";
 
 /// An occupant's place in a room's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +55,8 @@ pub(super) struct PeerBacklogs {
     /// The source that was last read from the store. The others get their turn first.
     last_read: Option<BareJid>,
     positions: BTreeMap<BareJid, RoomPosition>,
+    /// The occupants that are at risk, by room.
+    at_risk: BTreeMap<BareJid, BTreeSet<Jid>>,
     /// The rooms whose positions differ from the stored ones.
     changed_rooms: BTreeSet<BareJid>,
 }
@@ -136,6 +143,23 @@ impl PeerBacklogs {
             let (room, _) = route;
             self.changed_rooms.insert(room.clone());
         }
+    }
+
+    /// Notes that an occupant is at risk. Returns `false` if it was already.
+    pub(super) fn mark_at_risk(&mut self, (room, occupant): &Route) -> bool {
+        let is_new = self.at_risk.entry(room.clone()).or_default().insert(occupant.clone());
+        if is_new {
+            self.changed_rooms.insert(room.clone());
+        }
+        is_new
+    }
+
+    pub(super) fn has_occupants_at_risk(&self) -> bool {
+        !self.at_risk.is_empty()
+    }
+
+    pub(super) fn clear_risks(&mut self) {
+        self.changed_rooms.extend(std::mem::take(&mut self.at_risk).into_keys());
     }
 
     /// Places a stored message for an occupant that has a position.
@@ -262,29 +286,41 @@ impl PeerBacklogs {
         self.changed_rooms.extend(rooms);
     }
 
-    /// The changed rooms with their stored values: one line of id and JID for each occupant. `None` if there is no
-    /// occupant.
+    /// The changed rooms with their stored values. `None` if there is no occupant.
     pub(super) fn take_changed_positions(&mut self) -> Vec<(BareJid, Option<Bytes>)> {
-        let encode = |position: &RoomPosition| {
-            let lines = position.by_occupant.iter().map(|(occupant, it)| format!("{} {occupant}\n", it.confirmed.0));
-            Bytes::from(lines.collect::<String>())
-        };
         let changed = std::mem::take(&mut self.changed_rooms).into_iter().map(|room| {
-            let value = self.positions.get(&room).map(encode).filter(|value| !value.is_empty());
+            let value = Some(self.encode(&room)).filter(|value| !value.is_empty());
             (room, value)
         });
         changed.collect()
     }
 
-    /// Adds the positions that an earlier leader has stored, unless this one has newer ones.
-    pub(super) fn restore(&mut self, room: BareJid, value: &[u8]) {
-        let room_position = self.positions.entry(room).or_default();
+    /// A room's stored value: one line of id and JID for each position, and one line for each occupant at risk.
+    fn encode(&self, room: &BareJid) -> Bytes {
+        let positions = self.positions.get(room).into_iter().flat_map(|position| &position.by_occupant);
+        let positions = positions.map(|(occupant, it)| format!("{} {occupant}\n", it.confirmed.0));
+        let at_risk = self.at_risk.get(room).into_iter().flatten();
+        let at_risk = at_risk.map(|occupant| format!("{AT_RISK_MARKER} {occupant}\n"));
+        positions.chain(at_risk).collect::<String>().into()
+    }
+
+    /// Adds the positions that an earlier leader has stored, unless this one has newer ones. Returns the occupants that
+    /// were at risk under that leader.
+    pub(super) fn restore(&mut self, room: BareJid, value: &[u8]) -> Vec<Route> {
+        let room_position = self.positions.entry(room.clone()).or_default();
         room_position.is_active = true;
+        let mut were_at_risk = Vec::new();
         for line in String::from_utf8_lossy(value).lines() {
             let Some((id, occupant)) = line.split_once(' ') else { continue };
-            let (Ok(id), Ok(occupant)) = (id.parse().map(StoredId), Jid::parse(occupant)) else { continue };
-            room_position.by_occupant.entry(occupant).or_insert(Position { queued: id, confirmed: id });
+            let Ok(occupant) = Jid::parse(occupant) else { continue };
+            if id == AT_RISK_MARKER {
+                were_at_risk.push((room.clone(), occupant));
+                self.changed_rooms.insert(room.clone());
+            } else if let Ok(id) = id.parse().map(StoredId) {
+                room_position.by_occupant.entry(occupant).or_insert(Position { queued: id, confirmed: id });
+            }
         }
+        were_at_risk
     }
 
     /// The occupants that do not have a room's message `id` on its way.

@@ -169,7 +169,7 @@ impl QueueTask {
         if let Some(route) = &route {
             match self.backlogs.place_unstored(route, &routed.stanza, self.is_behind()) {
                 Placement::Window => {}
-                Placement::Backlog => return routed.guard.mark_done(),
+                Placement::Backlog => return self.release_sender_early(&routed.stanza, routed.guard),
                 Placement::Refused => return self.refuse_overflow(routed),
             }
             for stanza in self.backlogs.take_preceding_state(route) {
@@ -194,7 +194,7 @@ impl QueueTask {
         let mut entry = WindowEntry::new(queued_stanza, clock::now(), State::Ready);
         match deadline {
             Some(deadline) => entry.sender = Some((guard, deadline)),
-            None => guard.mark_done(),
+            None => self.release_sender_early(&entry.queued_stanza.stanza, guard),
         }
         self.window.push(entry);
     }

@@ -16,9 +16,9 @@ use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::store::Change;
 use vesta_wire::levels;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
-use super::backlogs::Route;
+use super::backlogs::{Route, route_of};
 use super::task::QueueTask;
 use crate::routing::backlog::{is_removal_from_room, is_room_traffic, is_state};
 use crate::routing::{AckGuard, RoutedStanza};
@@ -76,8 +76,13 @@ impl StoredPositions {
     /// Makes a stanza's sender wait until the room's new positions are saved, so that it would retransmit the stanza to
     /// the next leader.
     pub(super) fn hold_while_new(&mut self, (room, _): &Route, guard: &AckGuard) {
-        if guard.is_awaited() && self.new_rooms.contains(room) {
+        if !guard.is_awaited() {
+            return;
+        }
+        if self.new_rooms.contains(room) {
             self.waiting.push(guard.clone());
+        } else if !self.senders_of_write.is_empty() && self.rooms_of_write.contains(room) {
+            self.senders_of_write.push(guard.clone());
         }
     }
 
@@ -104,7 +109,9 @@ impl QueueTask {
         self.leader.await_earlier_writes().await?;
         for (key, value) in self.router().store.all_data(self.journal.placeholder_account()).await? {
             if let Some(room) = key.strip_prefix(KEY_PREFIX).and_then(|room| BareJid::parse(room).ok()) {
-                self.backlogs.restore(room.clone(), &value);
+                for route in self.backlogs.restore(room.clone(), &value) {
+                    self.leave_room(&route);
+                }
                 self.positions.unchecked_rooms.push(room);
             }
         }
@@ -140,7 +147,7 @@ impl QueueTask {
     /// Moves stanzas from the backlogs into the window, once the peer has taken most of the window's stanzas.
     pub(super) async fn advance_backlogs(&mut self) -> Result<(), StoreError> {
         if !self.router().store.is_away() {
-            if self.has_stored_queue {
+            if self.has_stored_queue || self.backlogs.has_occupants_at_risk() {
                 self.load_positions().await?;
             }
             self.check_restored_rooms().await?;
@@ -227,6 +234,38 @@ impl QueueTask {
         // If a newer leader has fenced this one, the guards are dropped instead, so that the senders retransmit to it.
         if outcome != Err(StoreError::Fenced) {
             guards.into_iter().for_each(AckGuard::mark_done);
+        }
+    }
+
+    /// Releases the sender of a stanza that no manager has yet. For a room's unarchived message, the sender waits until
+    /// the next leader would learn that the occupant is at risk.
+    pub(super) fn release_sender_early(&mut self, stanza: &Envelope, guard: AckGuard) {
+        if self.is_lost_with_leader(stanza)
+            && let Some(route) = route_of(stanza)
+        {
+            let is_newly_at_risk = self.backlogs.mark_at_risk(&route);
+            if is_newly_at_risk {
+                self.positions.mark_new(&route);
+            }
+            self.positions.hold_while_new(&route, &guard);
+        }
+        guard.mark_done();
+    }
+
+    /// Whether a stanza is a room's message that the next leader could not replace. A single process has no next leader.
+    fn is_lost_with_leader(&self, stanza: &Envelope) -> bool {
+        stanza.kind == StanzaType::Message(MessageType::Groupchat)
+            && stanza.stored_id() == 0
+            && !stanza.flags.has(Flags::JOIN_RESPONSE)
+            && !is_state(stanza)
+            && self.is_from_service(stanza)
+            && !self.router().config.is_single_node()
+    }
+
+    /// Ends all occupants' risks if the managers have each stanza whose sender no longer waits.
+    pub(super) fn clear_risks_if_handed_off(&mut self) {
+        if self.backlogs.has_occupants_at_risk() && self.backlogs.is_empty() && !self.window.has_only_copies() {
+            self.backlogs.clear_risks();
         }
     }
 

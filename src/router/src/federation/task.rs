@@ -348,6 +348,7 @@ impl QueueTask {
     /// Keeps the poll of the stream at index `at` for the next batch. A busy stream gets an empty reply at once.
     fn accept_poll(&mut self, at: usize, caller: PendingManagerCall, poll: &QueuePoll) {
         self.window.release_received(poll.stream_id);
+        self.clear_risks_if_handed_off();
         let stream = &mut self.streams[at];
         stream.polled_at = clock::monotonic_now();
         stream.manager = caller.manager.clone();
@@ -511,9 +512,12 @@ impl QueueTask {
         if now >= self.ticked_at + TICK_INTERVAL {
             self.ticked_at = now;
             self.expire_stanzas();
-            let had_overdue_senders = self.window.release_overdue(now);
+            let overdue = self.window.take_overdue_senders(now);
             // A stall begins when a sender's wait times out, and lasts until the window has no unsent stanzas.
-            self.is_stalled = had_overdue_senders || (self.is_stalled && self.window.has_unsent());
+            self.is_stalled = !overdue.is_empty() || (self.is_stalled && self.window.has_unsent());
+            for (stanza, guard) in overdue {
+                self.release_sender_early(&stanza, guard);
+            }
         }
         for stanza in std::mem::take(&mut self.to_store) {
             self.enqueue(RoutedStanza::untracked(stanza)).await;

@@ -58,6 +58,12 @@ impl WindowEntry {
         self.queued_stanza.position != UNSTORED_POSITION
     }
 
+    /// Whether the stanza was not sent to a manager, is not in the journal, and has no waiting sender that would
+    /// retransmit it.
+    fn is_only_copy(&self) -> bool {
+        self.state == State::Ready && !self.is_stored() && self.sender.is_none()
+    }
+
     fn was_sent_on(&self, stream: u64) -> bool {
         matches!(self.state, State::Sent { stream_id, .. } if stream_id == stream)
     }
@@ -144,28 +150,28 @@ impl SendWindow {
         }
     }
 
-    /// Releases the senders that have waited long enough. Returns whether there were any.
-    pub(super) fn release_overdue(&mut self, now: Instant) -> bool {
-        let mut has_released = false;
+    /// Takes the senders that have waited long enough, each with its stanza.
+    pub(super) fn take_overdue_senders(&mut self, now: Instant) -> Vec<(Arc<Envelope>, AckGuard)> {
+        let mut overdue = Vec::new();
         for entry in &mut self.items {
-            let is_overdue = entry.sender.as_ref().is_some_and(|(_, deadline)| now >= *deadline);
-            if is_overdue {
-                entry.release_sender();
-                has_released = true;
+            if let Some((guard, _)) = entry.sender.take_if(|(_, deadline)| now >= *deadline) {
+                overdue.push((entry.queued_stanza.stanza.clone(), guard));
             }
         }
-        has_released
+        overdue
+    }
+
+    pub(super) fn has_only_copies(&self) -> bool {
+        self.items.iter().any(WindowEntry::is_only_copy)
     }
 
     pub(super) fn has_unsent(&self) -> bool {
         self.items.iter().rev().any(|it| !matches!(it.state, State::Sent { .. }))
     }
 
-    /// Empties the window, and returns the stanzas of which it has the only copy: they were not sent to a manager, are
-    /// not in the journal, and have no waiting sender that would retransmit them.
+    /// Empties the window, and returns the stanzas of which it has the only copy.
     pub(super) fn take_unsent(&mut self) -> Vec<Arc<Envelope>> {
-        let unsent = std::mem::take(self).items.into_iter().filter(|it| it.state == State::Ready);
-        let only_here = unsent.filter(|it| !it.is_stored() && it.sender.is_none());
+        let only_here = std::mem::take(self).items.into_iter().filter(WindowEntry::is_only_copy);
         only_here.map(|it| it.queued_stanza.stanza).collect()
     }
 

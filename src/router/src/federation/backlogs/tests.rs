@@ -72,3 +72,18 @@ fn idle_room_is_deleted_from_the_store() {
     backlogs.forget_idle_rooms();
     assert_eq!(backlogs.take_changed_positions(), [(room(), None)]);
 }
+
+#[test]
+fn next_leader_learns_once_which_occupants_were_at_risk() {
+    let mut first = PeerBacklogs::default();
+    assert!(first.mark_at_risk(&route("ann")));
+    assert!(!first.mark_at_risk(&route("ann")));
+    let (room, value) = first.take_changed_positions().remove(0);
+
+    let mut second = PeerBacklogs::default();
+    assert_eq!(second.restore(room.clone(), &value.unwrap()), [route("ann")]);
+    assert_eq!(second.take_changed_positions(), [(room.clone(), None)]);
+
+    first.clear_risks();
+    assert_eq!(first.take_changed_positions(), [(room, None)]);
+}

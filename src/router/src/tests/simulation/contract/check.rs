@@ -17,8 +17,18 @@ pub(super) fn violations(
     addressee: u32,
 ) -> Vec<RuleViolation> {
     let promise = row.promise(recipient);
+    let select = |select: fn(&Event) -> Option<TestMessage>| -> Vec<_> {
+        sender.events.iter().filter_map(select).filter(|message| message.to == addressee).collect()
+    };
+    let acked = select(|event| if let Event::Acked(message) = event { Some(*message) } else { None });
+    let bounced = select(|event| if let Event::Bounced(message) = event { Some(*message) } else { None });
+    let received: Vec<_> = party.events.iter().filter_map(Event::received).collect();
+
+    // The sender writes on after the disturbance, so a recipient that lacks the last message is no longer an occupant.
+    let has_last_message = acked.last().is_some_and(|last| received.contains(last));
+    let was_removed = party.was_removed_from_room || (row.may_lose_removal() && !has_last_message);
+    let needs_all = promise == Promise::All || (promise == Promise::AllOrTold && !was_removed);
     let history = History::for_room(addressee, sender.events.iter().cloned(), party.events.clone(), &[]);
-    let needs_all = promise == Promise::All || (promise == Promise::AllOrTold && !party.was_removed_from_room);
     let mut found = find_violations_with(ArchiveMode::None, &history);
     found.retain(|violation| match violation.rule {
         Rule::AllDelivered => needs_all,
@@ -28,12 +38,6 @@ pub(super) fn violations(
     });
     let mut found: Vec<_> = found.into_iter().map(RuleViolation::from).collect();
 
-    let select = |select: fn(&Event) -> Option<TestMessage>| -> Vec<_> {
-        sender.events.iter().filter_map(select).filter(|message| message.to == addressee).collect()
-    };
-    let acked = select(|event| if let Event::Acked(message) = event { Some(*message) } else { None });
-    let bounced = select(|event| if let Event::Bounced(message) = event { Some(*message) } else { None });
-    let received: Vec<_> = party.events.iter().filter_map(Event::received).collect();
     let mut report = |rule: &str, details: String| found.push(RuleViolation::new(rule, details));
     if promise == Promise::Newest && received.last() != acked.last() {
         report("NewestDelivered", format!("{:?} is the last, not {:?}", received.last(), acked.last()));

@@ -144,6 +144,11 @@ impl Row {
         }
     }
 
+    /// A documented limit: one router's death makes a room remove an occupant, and the next takes the notice with it.
+    pub(super) fn may_lose_removal(self) -> bool {
+        self.disturbance == Disturbance::KilledRouter
+    }
+
     /// Whether the sender may get errors.
     pub(super) fn may_bounce(self) -> bool {
         self.disturbance == Disturbance::DatabaseAway
