@@ -13,6 +13,7 @@ use vesta_xmpp::sasl::{CredentialQuery, decode_base64, encode_base64};
 use super::client::{handshake, stream_header_xml, tls_config};
 use super::{Client, Fixture, HOSTS, run};
 use crate::config::{HostCertificate, TlsConfig};
+use crate::tls::certificates::GENERATED_AT_ONCE_MAX;
 use crate::tls::{Certificates, TlsError};
 
 async fn connect(world: &Fixture, host: &str) -> tokio_rustls::client::TlsStream<TcpStream> {
@@ -207,4 +208,17 @@ fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable
     let certificates = certificates.expect("a temporary certificate");
     certificates.reload_changed();
     assert_eq!(certificates.expiries().len(), 1);
+}
+
+#[test]
+fn start_with_many_hosts_leaves_some_generated_certificates_to_the_periodic_check() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let reload_interval = Duration::from_secs(5);
+    let config = TlsConfig { certificates: Vec::new(), directory: directory.path().into(), reload_interval };
+    let hosts = Vec::from_iter((0..GENERATED_AT_ONCE_MAX + 10).map(|number| format!("tenant{number}.example")));
+    let certificates = Certificates::load(&config, &hosts).expect("certificates");
+    let served_count = || certificates.served().len();
+    assert_eq!(served_count(), 1 + GENERATED_AT_ONCE_MAX);
+    certificates.reload_next_changed();
+    assert_eq!(served_count(), hosts.len());
 }

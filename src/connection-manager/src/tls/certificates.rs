@@ -4,7 +4,7 @@
 //! ([`selection`](super::selection)), so thousands of hosts under one wildcard need no keys and no files.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -24,6 +24,9 @@ use super::summary::ServedCertificate;
 
 /// How many certificates' files one periodic check examines.
 const ENTRIES_PER_CHECK: usize = 100;
+/// How many certificates one change or periodic check generates. Each takes some milliseconds, and a start must not
+/// wait for thousands. Until a name has its own certificate, it gets the default one.
+pub(crate) const GENERATED_AT_ONCE_MAX: usize = 100;
 
 /// All virtual hosts' certificates. Changes take effect for the next handshake.
 #[derive(Debug)]
@@ -33,6 +36,8 @@ pub(crate) struct Certificates {
     /// Held while the next table is built. Handshakes never wait for it.
     update_lock: Mutex<()>,
     change_count: AtomicU64,
+    /// Whether some names still wait for a generated certificate.
+    has_more_to_generate: AtomicBool,
     /// The entries that the next periodic checks examine.
     unchecked: Mutex<Vec<Weak<Entry>>>,
 }
@@ -56,6 +61,7 @@ impl Certificates {
             table,
             update_lock: Mutex::default(),
             change_count: AtomicU64::new(0),
+            has_more_to_generate: AtomicBool::new(false),
             unchecked: Mutex::default(),
         };
         certificates.set_hosts(config, hosts, None)?;
@@ -143,13 +149,15 @@ impl Certificates {
         uploads
     }
 
-    /// Generates a certificate for each name that has no other.
+    /// Generates certificates for the names that have no other, up to [`GENERATED_AT_ONCE_MAX`].
     fn generate_missing(&self, table: &CertificateTable) -> Result<(), TlsError> {
-        for (name, entry) in &table.entries {
-            if entry.host_tls.load().is_none() && table.own(name).is_none() && table.inherited(name).is_none() {
-                entry.generate_if_missing(&self.provider)?;
-            }
+        let mut missing = table.entries.iter().filter(|(name, entry)| {
+            entry.host_tls.load().is_none() && table.own(name).is_none() && table.inherited(name).is_none()
+        });
+        for (_, entry) in missing.by_ref().take(GENERATED_AT_ONCE_MAX) {
+            entry.generate_if_missing(&self.provider)?;
         }
+        self.has_more_to_generate.store(missing.next().is_some(), Ordering::Relaxed);
         Ok(())
     }
 
@@ -237,7 +245,7 @@ impl Certificates {
             has_changed |= entry.reload_if_changed(&self.provider);
         }
         // A new certificate may cover fewer names than the old one.
-        if has_changed {
+        if has_changed || self.has_more_to_generate.load(Ordering::Relaxed) {
             let _guard = self.update_lock.lock();
             self.generate_missing_or_log(&self.table.load_full());
             self.count_change();
