@@ -1,7 +1,7 @@
 //! Derives the connection manager's configuration from the server's settings.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use super::manager_hosts::ManagerHosts;
@@ -121,7 +121,10 @@ fn limits_config(settings: &Settings) -> LimitsConfig {
     let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     let connections_max = limits.connections.min(open_files::connections_max());
     if connections_max < limits.connections {
-        tracing::info!(connections_max, "the limit on open files caps the number of client connections");
+        static LOGGED: Once = Once::new();
+        LOGGED.call_once(|| {
+            tracing::info!(connections_max, "the limit on open files caps the number of client connections");
+        });
     }
     LimitsConfig {
         stanza_bytes_before_auth: limits.stanza_before_login.0 as usize,
