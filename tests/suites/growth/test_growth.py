@@ -2,8 +2,9 @@
 
 import asyncio
 import re
+import sqlite3
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from unittest.mock import MagicMock
 
 import clients
@@ -22,6 +23,7 @@ from sizes import CLUSTER, RETENTION, ROOM_OF_ALL, Size, start
 ROUNDS = (400, 800, 1200)
 # Metrics name at most this many domains.
 LABELLED_DOMAINS_MAX = 100
+SETTING_ROWS_MAX = 50_000
 # By how much each level may differ between two deployments of one size.
 LEVEL_NOISE = {
     "memory": 16 << 20,
@@ -212,3 +214,12 @@ def test_every_periodic_reader_is_a_job_or_listed():
     sources = (it for it in ROOT.glob("src/*/src/**/*.rs") if "tests" not in str(it.relative_to(ROOT)))
     found = {it for it in sources if is_poller(it.read_text().partition("#[cfg(test)]")[0])}
     assert found == {ROOT / f"src/{folder}/{name}.rs" for folder, names in POLLERS.items() for name in names.split()}
+
+
+def test_stored_settings_are_limited(tmp_path):
+    generate(Site.of(100), tmp_path, None)
+    with closing(sqlite3.connect(tmp_path / "vesta.db")) as database, database:
+        properties = ((HOST, f"property:{number}") for number in range(SETTING_ROWS_MAX))
+        database.executemany("INSERT INTO runtime_settings (scope, key, value, changed_at) VALUES (?, ?, '', 0)", properties)
+    with Deployment(tmp_path, None) as deployment, pytest.raises(RuntimeError, match="at most 50,?000 domains"):
+        deployment.call("domain.add", name="tenant.invalid")
