@@ -294,5 +294,6 @@ const JOURNAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// database keeps its own limit (64 MiB by default).
 const MEMTABLE_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Size of the block cache. The log is held in memory ([`super::log`]), so the database is read only at start-up.
-const CACHE_BYTES: u64 = 4 * 1024 * 1024;
+/// Size of the block cache. The log is held in memory ([`super::log`]). After start-up, a record is read only to update
+/// the digest when it is replaced or deleted, so the cache fills with purged entries.
+const CACHE_BYTES: u64 = 1024 * 1024;
