@@ -35,13 +35,13 @@ static DELETE_CUTOFFS: LazyLock<BulkStatement> = LazyLock::new(|| {
 
 /// Selects the domains whose partition at the cutoff will soon be dropped: it spans at most `grace` ids, and
 /// maintenance uses the domain's retention. After a change of the retention, maintenance gets three minutes to adopt
-/// it.
+/// it. They begin when the domain's leader publishes the change, which may be after this router has seen it.
 static SELECT_DROPPED_SOON: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = ", partitions AS MATERIALIZED (SELECT lower_id, upper_id FROM archive_partitions('log_entries')) \
-        SELECT c.domain, m.expired_until FROM rows, archive_cutoffs c, archive_maintenance m, partitions p \
-        WHERE c.domain = candidate AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - grace <= p.lower_id \
-        AND (c.retention_hours = m.retention_hours OR c.changed_at > now() - interval '3 minutes')";
-    BulkStatement::new(&[("candidate", Text), ("grace", Integer)], sql)
+        SELECT candidate, m.expired_until FROM rows LEFT JOIN archive_cutoffs c ON c.domain = candidate, archive_maintenance m, partitions p \
+        WHERE p.lower_id <= cutoff AND cutoff < p.upper_id AND p.upper_id - grace <= p.lower_id \
+        AND (hours = m.retention_hours OR hours IS DISTINCT FROM c.retention_hours OR c.changed_at > now() - interval '3 minutes')";
+    BulkStatement::new(&[("candidate", Text), ("cutoff", Integer), ("hours", Integer), ("grace", Integer)], sql)
 });
 
 /// This node's copy of the domains' cutoffs. Empty on SQLite.
@@ -134,10 +134,13 @@ async fn find_dropped_soon(
     if domains.is_empty() {
         return Ok(found);
     }
-    let values =
-        Vec::from_iter(domains.iter().flat_map(|it| [Value::Text(it.domain), Value::Integer(grace_of(it.cutoff))]));
+    let mut values = Vec::new();
+    for DomainRetention { domain, cutoff, .. } in domains {
+        let hours = Value::Integer(age_in_hours(*cutoff));
+        values.extend([Value::Text(domain), Value::from_u64(cutoff.0), hours, Value::Integer(grace_of(*cutoff))]);
+    }
     for row in reader.fetch_bulk_rows(&SELECT_DROPPED_SOON, &values).await? {
-        found.insert(row.get("domain")?, StoredId(row.get_u64("expired_until")?));
+        found.insert(row.get("candidate")?, StoredId(row.get_u64("expired_until")?));
     }
     Ok(found)
 }

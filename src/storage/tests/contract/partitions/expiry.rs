@@ -1,8 +1,8 @@
 //! Creates and drops partitions.
 
-use vesta_engine::Store;
 use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, View};
-use vesta_engine::store::Change;
+use vesta_engine::store::{Change, DomainRetention, Expiry, PruningTask};
+use vesta_engine::{Store, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
 
@@ -233,5 +233,24 @@ async fn open_ended_partition_takes_all_writes_and_is_split_later() {
     }
     assert_eq!(fixture.store.maintain_archive().await.map(|it| it.created), Ok(1));
     assert_eq!(fixture.ids(ARCHIVE_QUERY).await, ids);
+    fixture.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
+async fn router_that_sees_a_new_retention_before_the_leader_waits_for_the_drop() {
+    let fixture = Fixture::new().await;
+    append(&fixture.store, &fixture.romeo, series(days_ago(130), 10)).await;
+    for published_days in [None, Some(365)] {
+        let cutoff = days_ago(120);
+        let retention = DomainRetention { domain: HOST, cutoff, is_service: false, is_led: false };
+        if let Some(days) = published_days {
+            let published = DomainRetention { cutoff: days_ago(days), is_led: true, ..retention };
+            fixture.store.due_pruning(&[published], Timestamp(0)).await.expect("publishes");
+        }
+        let tasks = fixture.store.due_pruning(&[retention], Timestamp(0)).await.expect("plans");
+        let deletes_by_row = |task| matches!(task, &PruningTask::Expired(_, Expiry::Before(id)) if id > days_ago(130));
+        assert!(!tasks.iter().any(deletes_by_row), "{tasks:?}");
+    }
     fixture.finish().await;
 }
