@@ -113,7 +113,9 @@ class Deployment:
     def __enter__(self) -> Self:
         try:
             self.start(self.nodes)
-            self.token = json.loads(self.ctl("token", "create", f"site{time.time_ns()}", "administrator"))["token"]
+            # The soak lets months pass.
+            created = self.ctl("token", "create", f"site{time.time_ns()}", "administrator", "--lifetime=365d")
+            self.token = json.loads(created)["token"]
             paths = self.request("GET", "/api/v1/openapi.json")["paths"]
             self.routes = {
                 it["operationId"]: (verb.upper(), path) for path in paths for verb, it in paths[path].items()

@@ -122,6 +122,10 @@ def rooms(call, n):
     call("room.remove-message", room=old, id=call("room.join-history", room=old)["messages"][0]["id"])
     call("room.clear-history", room=old)
     call("room.close", room=new)
+    # On a new connection, the triggers' first run reads more of the catalog than the command reads of the data.
+    for _ in range(6):
+        call("room.create", room=new, owner=[user(n)])
+        call("room.close", room=new)
     call("room.defaults", name="rooms")
     call("room.set-defaults", name="rooms", language="en")
 
