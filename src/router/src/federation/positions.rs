@@ -252,7 +252,7 @@ impl QueueTask {
         guard.mark_done();
     }
 
-    /// Whether a stanza is a room's message that the next leader could not replace. A single process has no next leader.
+    /// Whether a stanza is a room's message that the next leader could not replace. Only a cluster has a next leader.
     fn is_lost_with_leader(&self, stanza: &Envelope) -> bool {
         stanza.kind == StanzaType::Message(MessageType::Groupchat)
             && stanza.stored_id() == 0
