@@ -43,8 +43,8 @@ pub(crate) struct Certificates {
 }
 
 impl Certificates {
-    /// Loads all certificates, and generates self-signed ones for hosts that have none. `hosts` must not be empty. The
-    /// first host's certificate is the default for clients that send no server name or an unknown one.
+    /// Loads all certificates, and begins to generate self-signed ones for hosts that have none. `hosts` must not be
+    /// empty. The first host's certificate is the default for clients that send no server name or an unknown one.
     ///
     /// # Errors
     /// A file is missing or invalid.
