@@ -72,8 +72,13 @@ impl ShardLeader {
         }
     }
 
+    /// Whether the address is a service, or one of its entities, such as a room.
+    pub(super) fn is_at_service(&self, jid: &Jid) -> bool {
+        self.router.engine().routes().kind(jid.domain()) == Some(DomainKind::Service)
+    }
+
     fn is_entity(&self, jid: &Jid) -> bool {
-        jid.local().is_some() && self.router.engine().routes().kind(jid.domain()) == Some(DomainKind::Service)
+        jid.local().is_some() && self.is_at_service(jid)
     }
 
     /// Gives an event the [credit](crate::routing::credits) that it needs, if any. Returns `false` if the event must

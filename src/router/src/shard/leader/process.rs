@@ -15,7 +15,7 @@ use vesta_engine::extension::EventKind;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::submission::Step;
-use vesta_engine::{Account, DomainKind, Engine, Session, SessionChange, SessionKey, Slot};
+use vesta_engine::{Account, Engine, Session, SessionChange, SessionKey, Slot};
 use vesta_telemetry::{AttributeValue, Span};
 use vesta_wire::attach::{AnnounceOutcome, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
@@ -345,7 +345,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
 /// Makes a duplicate's `guard` wait until the managers have the first copy, whose own ack guard may be lost by now. For
 /// a service entity, such as a room, the first copy is in the messages that the entity has sent on.
 fn await_first_copy(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, guard: &AckGuard, ports: &ShardPorts) {
-    if is_entity(leader, account) {
+    if leader.is_at_service(account) {
         let guard = guard.clone_for_routing();
         leader.router.lanes.join_guard_to_messages_from(account, &guard);
         guard.mark_done();
@@ -356,10 +356,6 @@ fn await_first_copy(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, 
             leader.delivery.join_guard_to_last_stanza(session.key.number, guard);
         }
     }
-}
-
-fn is_entity(leader: &ShardLeader, account: &BareJid) -> bool {
-    leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
 }
 
 /// Whether this leader has already handled this frame's stanza, or a later one with the same deduplication key.
@@ -379,7 +375,7 @@ fn is_duplicate_or_superseded(
 /// wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
-    is_presence && is_entity(leader, account)
+    is_presence && leader.is_at_service(account)
 }
 
 /// A stanza's deduplication key. It omits the session's epoch, because a resumed session continues its sequence
