@@ -24,6 +24,7 @@ PLANTED_ROWS = [
     "accounts (account, domain, created_at) VALUES ('a@idle.test', 'idle.test', 1)",
     "pending_removals VALUES ('b@idle.test')",
     "pending_renames VALUES ('a@idle.test', 'c@idle.test', TRUE)",
+    "recent_renames VALUES ('a@idle.test', 9000000000000, 'c@idle.test', 'a@idle.test')",
     "pending_erasures VALUES ('d@idle.test', 'erased-1', 9000000000000)",
     "account_activity VALUES ('a@idle.test', 'idle.test', 1, 'a client')",
     "sso_roles VALUES ('a@idle.test', 'viewer', '')",

@@ -44,7 +44,7 @@ pub(crate) async fn increment_generation(
 
 /// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are
 /// deleted with `$1`. The last statement blocks logins for now, because bans and blocks may still have the old address.
-const MOVE_STATEMENTS: [&str; 12] = [
+const MOVE_STATEMENTS: [&str; 13] = [
     "UPDATE credentials SET account = $2 WHERE account = $1",
     "UPDATE roster_items SET account = $2 WHERE account = $1",
     "UPDATE account_data SET account = $2 WHERE account = $1",
@@ -54,6 +54,7 @@ const MOVE_STATEMENTS: [&str; 12] = [
     "UPDATE account_properties SET account = $2 WHERE account = $1",
     "UPDATE account_activity SET account = $2 WHERE account = $1",
     "UPDATE login_history SET account = $2 WHERE account = $1",
+    "UPDATE recent_renames SET account = $2 WHERE account = $1",
     "UPDATE recovery_emails SET account = $2 WHERE account = $1",
     "UPDATE admin_roles SET account = $2 WHERE account = $1 AND source = ''",
     "INSERT INTO pending_renames (old_name, account, blocks_login) VALUES ($1, $2, TRUE)",
@@ -95,6 +96,8 @@ pub(crate) async fn move_account(
     for sql in MOVE_STATEMENTS {
         connection.execute(sql, &[old_name, new_name]).await?;
     }
+    let sql = "INSERT INTO recent_renames (old_name, new_name, account, renamed_at) VALUES ($1, $2, $2, $3) ON CONFLICT DO NOTHING";
+    connection.execute(sql, &[old_name, new_name, Value::from_u64(now.0)]).await?;
     connection.execute("DELETE FROM accounts WHERE account = $1", &[old_name]).await?;
     let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
     connection.execute(sql, &[old_name]).await?;

@@ -28,6 +28,7 @@ const COPIED_TABLES: &[&str] = &[
     "search_entries",
     "pending_removals",
     "pending_renames",
+    "recent_renames",
     "account_locks",
     "account_properties",
     "account_activity",

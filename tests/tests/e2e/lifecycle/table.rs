@@ -159,6 +159,11 @@ const KEPT: &[Kept] = &[
         after: &[Rename],
         reason: "the archive ids that clients know are derived from the old name",
     },
+    Kept {
+        rows: &["table recent_renames"],
+        after: &[Rename],
+        reason: "nodes may still buffer login attempts under the old name; the row expires after an hour",
+    },
 ];
 
 /// The rows that the scene does not fill, by the reason. The search still covers them.

@@ -82,6 +82,23 @@ async fn check_bound_and_lifecycle(access: &Endpoints, console: &str) {
     assert!(history(access, &renamed).await.is_empty());
 }
 
+/// Successes are buffered for two seconds, which is longer than these renames take.
+#[tokio::test]
+async fn buffered_attempts_follow_accounts_that_swap_their_names() {
+    let server = SingleServer::start().await;
+    let access = &server.endpoints;
+    let ben_jid = format!("ben@{DOMAIN}");
+    access.add_user(ANN_JID).await;
+    access.add_user(&ben_jid).await;
+    login_outcome(&user_config(access, "ann", PASSWORD)).await;
+    for (old, new) in [("ann", "spare"), ("ben", "ann"), ("spare", "ben")] {
+        ctl_json(access, &format!("user rename {old}@{DOMAIN} {new}")).await;
+    }
+    let entry = poll_until("the login", async || history(access, &ben_jid).await.pop()).await;
+    assert_eq!(entry["result"], "success");
+    assert!(history(access, ANN_JID).await.is_empty());
+}
+
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn login_history_is_bounded_and_follows_its_account_in_a_cluster() {

@@ -120,13 +120,21 @@ pub(crate) async fn store_batches(admin: Arc<Admin>) {
 
 /// Writes one batch. For a failure, it stores the cause in place of the refusal that the client has seen.
 async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
-    let failed = BTreeSet::from_iter(
-        batch.logins.iter().filter(|(it, _)| it.outcome != LoginOutcome::Success).map(|(it, _)| it.account.as_str()),
-    );
+    let Some(oldest) = batch.logins.iter().map(|(_, occurrences)| occurrences.last_at).min() else { return Ok(()) };
+    let renames = admin.store.renames_since(oldest).await?;
+    let mut logins = Vec::new();
+    let mut failed = BTreeSet::new();
+    for (attempt, occurrences) in &batch.logins {
+        let Some(account) = renames.current_name(&attempt.account, occurrences.last_at) else { continue };
+        if attempt.outcome != LoginOutcome::Success {
+            failed.insert(account);
+        }
+        logins.push((account, attempt, occurrences));
+    }
     let access_by_account = admin.store.access_of_accounts(&failed).await?;
     let engine = admin.router.engine().clone();
-    let rows = Vec::from_iter(batch.logins.iter().filter_map(|(attempt, occurrences)| {
-        let (_, domain) = attempt.account.split_once('@')?;
+    let rows = Vec::from_iter(logins.into_iter().filter_map(|(account, attempt, occurrences)| {
+        let (_, domain) = account.split_once('@')?;
         // Rooms are stored like accounts, but their domains have no login policy.
         let policy = engine.login_policy(domain)?;
         let (outcome, generation) = match attempt.outcome {
@@ -134,12 +142,12 @@ async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
             LoginOutcome::Success => (LoginOutcome::Success, 0),
             seen => {
                 // A failure for an account that does not exist is not stored.
-                let access = access_by_account.get(&attempt.account)?;
+                let access = access_by_account.get(account)?;
                 (cause_of(seen, access, policy), access.generation.0)
             }
         };
         Some(StoredLogin {
-            account: attempt.account.clone(),
+            account: account.to_owned(),
             address: attempt.address.to_canonical().to_string(),
             method: attempt.method.to_string(),
             outcome: text_of(&json!(outcome)),
@@ -175,5 +183,5 @@ async fn delete_expired(admin: &Admin) -> Result<(), StoreError> {
     while admin.store.delete_logins_before(start).await? {
         tokio::time::sleep(EXPIRY_PAUSE).await;
     }
-    Ok(())
+    admin.store.delete_old_renames(now()).await
 }

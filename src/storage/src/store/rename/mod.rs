@@ -1,7 +1,8 @@
 //! Tracks a rename until it is complete, and finds the data that still has the old address. `messages` rewrites stored
-//! messages.
+//! messages, and `recent` remembers the old name for buffered login attempts.
 
 mod messages;
+mod recent;
 
 use std::collections::BTreeSet;
 

@@ -73,6 +73,7 @@ pub const TAIL_INDEXES: &[(&str, &str)] = &[
     ("catalog_stale", "change_id <> 0"),
     ("login_history_by_hour", "hour <= $1"),
     ("pending_activity_by_time", "due_at <= $"),
+    ("recent_renames_by_time", "renamed_at "),
 ];
 
 /// Indexes that only the routers of earlier releases need.

@@ -31,6 +31,7 @@ CREATE TABLE login_attempts_0 PARTITION OF login_attempts FOR VALUES FROM (0) TO
 INSERT INTO login_attempts SELECT n, 1, 0, 0, n, '192.0.2.1', 'PLAIN', 'success' FROM users;
 SELECT gin_clean_pending_list(relid) FROM pg_partition_tree('login_attempts_by_owner') WHERE isleaf;
 INSERT INTO pending_activity SELECT n % 8, n, n, 'client' FROM users;
+INSERT INTO recent_renames SELECT account, n, 'former' || account, account FROM users;
 INSERT INTO pending_removals SELECT 'former' || account FROM users;
 INSERT INTO admin_tokens SELECT md5(account), CASE WHEN n % 500 = 0 THEN 'api' ELSE 'session' END, '', account, '', domain, n, n FROM users;
 INSERT INTO admin_counters SELECT 'login:' || account, 1, n FROM users;
