@@ -63,7 +63,10 @@ def tables(backup):
     """The rows of each table. Leaves out what is derived from other tables or belongs to the running routers."""
     with contextlib.closing(sqlite3.connect(f"file:{backup}/vesta.db?immutable=1", uri=True)) as database:
         names = [name for (name,) in database.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
-        derived = "_?sql|account_counts|backfills|cache_|catalog_|fences|group_|inbox_|member_|search_words|user_index"
+        derived = (
+            "_?sql|account_counts|backfills|cache_|catalog_|fences|group_|inbox_|member_|search_words|settings_changes"
+            "|user_index"
+        )
         kept = (it for it in names if not re.match(derived, it))
         rows = {name: set(database.execute(f"SELECT * FROM {name}")) for name in kept}
     rows["search_entries"] = {row[1:] for row in rows["search_entries"]}
