@@ -59,18 +59,6 @@ pub struct WorkloadClients {
     tasks: JoinSet<()>,
 }
 
-/// A client of an offline account that has enabled XEP-0198 and reads nothing. Dropping it disconnects the client.
-pub struct StalledClient {
-    _client: TestClient,
-    stalled_account: Arc<AtomicU32>,
-}
-
-impl Drop for StalledClient {
-    fn drop(&mut self) {
-        self.stalled_account.store(NO_ACCOUNT, Ordering::Relaxed);
-    }
-}
-
 /// An online account and its client.
 struct OnlineAccount {
     account_number: u32,
@@ -236,22 +224,27 @@ impl WorkloadClients {
         }
     }
 
-    /// Logs in a new account with a client that reads nothing. Most messages then go to that account, which later
-    /// counts as an offline one.
+    /// Logs in a new account with a client that enables XEP-0198 and reads nothing. Most messages then go to that
+    /// account, which later counts as an offline one. Returns the account and the client.
     ///
     /// An account with many offline messages would not do: new messages are stored behind them, so its outbox never
-    /// overflows.
+    /// fills.
     ///
     /// # Panics
     /// The login fails.
-    pub async fn start_stalled_client(&mut self, admin_access: &Endpoints) -> StalledClient {
+    pub async fn start_stalled_client(&mut self, admin_access: &Endpoints) -> (String, TestClient) {
         let number = self.workload.account_pairs * 2 + self.workload.offline_accounts;
         self.workload.offline_accounts += 1;
         admin_access.add_user(account_jid(number).as_str()).await;
         let mut player = TestClient::new_logged_in("the stalled client", self.config(number)).await;
         player.send(&format!("<enable xmlns='{}'/><presence/>", ns::STREAM_MANAGEMENT)).await;
         self.stalled_account.store(number, Ordering::Relaxed);
-        StalledClient { _client: player, stalled_account: self.stalled_account.clone() }
+        (account_jid(number).to_string(), player)
+    }
+
+    /// Sends messages to the usual recipients again.
+    pub fn stop_flooding_stalled_client(&self) {
+        self.stalled_account.store(NO_ACCOUNT, Ordering::Relaxed);
     }
 
     /// How many messages the server has acknowledged.

@@ -29,6 +29,8 @@ pub mod rooms;
 pub mod test_message;
 pub mod visitors;
 
+use std::time::Duration;
+
 /// Reads a number from an environment variable, such as `VESTA_LEDGER_SEED` or `VESTA_LEDGER_ROUNDS`.
 ///
 /// # Panics
@@ -45,7 +47,15 @@ pub fn number_from_env(name: &str, default: u64) -> u64 {
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.
-pub async fn wait_for_required_event<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn wait_for_required_event<T>(description: &str, probe: impl AsyncFnMut() -> Option<T>) -> T {
+    wait_for_required_event_within(crate::WAIT_TIMEOUT, description, probe).await
+}
+
+async fn wait_for_required_event_within<T>(
+    limit: Duration,
+    description: &str,
+    mut probe: impl AsyncFnMut() -> Option<T>,
+) -> T {
     let polling = async {
         loop {
             if let Some(proof) = probe().await {
@@ -54,7 +64,7 @@ pub async fn wait_for_required_event<T>(description: &str, mut probe: impl Async
             tokio::time::sleep(crate::POLL_INTERVAL).await;
         }
     };
-    match tokio::time::timeout(crate::WAIT_TIMEOUT, polling).await {
+    match tokio::time::timeout(limit, polling).await {
         Ok(proof) => proof,
         Err(_) => panic!("the run is invalid: {description}"),
     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::clients::WorkloadClients;
 use super::relay::Relay;
-use super::wait_for_required_event;
+use super::{wait_for_required_event, wait_for_required_event_within};
 use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
 use crate::{http, postgres};
@@ -48,7 +48,7 @@ pub enum Fault {
     StopWriter,
     /// All connection managers are killed, and all clients come back at once (fault F21).
     KillManagers,
-    /// A client reads nothing, until it is so far behind that its session ends (fault F20).
+    /// A client reads nothing, until the server gives up and ends its session (fault F20).
     StalledClient,
 }
 
@@ -74,8 +74,10 @@ impl Fault {
 
 /// The number of messages that are sent while the database is unavailable.
 const MESSAGES_DURING_DATABASE_FAULT: usize = 100;
-/// The minimum number of messages sent before the server's queue for a client that reads nothing overflows.
-const MESSAGES_BEFORE_OUTBOX_OVERFLOW: usize = 1_000;
+/// How many messages must be sent, to all recipients, to fill the send window of a client that reads nothing.
+const MESSAGES_TO_FILL_SEND_WINDOW: usize = 3_000;
+/// The server waits up to three minutes for a client that is behind and acknowledges nothing.
+const STALLED_SESSION_END_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// Schedules each of `faults` once per round, in an order derived from the seed.
 pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
@@ -306,15 +308,19 @@ impl Testbed {
     }
 
     async fn stall_client(&mut self) {
-        let before = self.outbox_overflows().await;
-        let stalled = self.clients.start_stalled_client(&self.cluster.endpoints).await;
+        let (account, stalled) = self.clients.start_stalled_client(&self.cluster.endpoints).await;
+        assert!(self.has_session(&account).await, "the run is invalid: the stalled client has no session");
         let written = self.clients.submitted_count();
         wait_for_required_event("many messages are sent to the stalled client", async || {
-            (self.clients.submitted_count() > written + MESSAGES_BEFORE_OUTBOX_OVERFLOW).then_some(())
+            (self.clients.submitted_count() > written + MESSAGES_TO_FILL_SEND_WINDOW).then_some(())
         })
         .await;
-        wait_for_required_event("the session of a client that reads nothing has ended", async || {
-            (self.outbox_overflows().await > before).then_some(())
+        self.clients.stop_flooding_stalled_client();
+        let description = "the session of a client that reads nothing has ended";
+        wait_for_required_event_within(STALLED_SESSION_END_TIMEOUT, description, async || {
+            // Each check starts a process, which competes with the cluster for the CPU.
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            (!self.has_session(&account).await).then_some(())
         })
         .await;
         drop(stalled);
@@ -348,13 +354,9 @@ impl Testbed {
         .await;
     }
 
-    /// How many sessions have ended because their clients were too slow.
-    async fn outbox_overflows(&self) -> i64 {
-        let mut ended = 0;
-        for router in &self.cluster.routers {
-            ended += http::fetch_metric(router.http_address, "vesta_router_outbox_overflows_total").await.unwrap_or(0);
-        }
-        ended
+    async fn has_session(&self, account: &str) -> bool {
+        let arguments = ["session", "list", "--account", account];
+        self.cluster.endpoints.run_ctl_with_retry(&arguments, "").await.contains(&format!("{account}/"))
     }
 
     /// The router that leads the most shards.
