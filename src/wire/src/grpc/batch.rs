@@ -23,7 +23,7 @@ pub(super) const BATCH_BYTES_TARGET: usize = 256 * 1024;
 /// A generated protobuf message that carries a batch of frames and flow-control credits.
 pub(super) trait Batch: Send + 'static {
     /// The generated protobuf type of the batch's frames.
-    type Frame: Message;
+    type Frame: Message + Send;
 
     /// Builds a batch from frames and credits.
     fn new(frames: Vec<Self::Frame>, credits: u32) -> Self;

@@ -6,8 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::transport::Channel;
@@ -17,10 +15,11 @@ use super::CALL_TIMEOUT;
 use super::appends::AppendLinks;
 use super::batch::Batch;
 use super::connect::{call_error, connect, connect_lazy};
-use super::pump::pump;
+use super::outbox::Batches;
+use super::pump::Pump;
 use crate::attach::RouterInfo;
 use crate::convert::MalformedMessage;
-use crate::link::{self, Link, LinkError};
+use crate::link::{Link, LinkError};
 use crate::tls::Security;
 
 /// Maximum number of cached channels for calls. At the limit, all are dropped and recreated on demand.
@@ -104,19 +103,18 @@ impl GrpcDialer {
         Out: Batch,
         Out::Frame: From<S>,
         In: Batch,
-        Open: FnOnce(Channel, Request<ReceiverStream<Out>>) -> Opening,
+        Open: FnOnce(Channel, Request<Batches<S, Out>>) -> Opening,
         Opening: Future<Output = Result<Response<Streaming<In>>, Status>>,
     {
         let channel = connect(&router.address, expected_name(router), &self.shared.security).await?;
-        let (outgoing, batches) = mpsc::channel(1);
-        let opening = open(channel.clone(), Request::new(ReceiverStream::new(batches)));
+        let (owner_end, batches, pump) = Pump::new_link();
+        let opening = open(channel.clone(), Request::new(batches));
         let incoming =
             with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
-        let (owner_end, transport_end) = link::pair();
         let stop = self.shared.stop.clone();
         let address = router.address.clone();
         self.shared.tasks.spawn(async move {
-            match pump(transport_end, outgoing, incoming, stop).await {
+            match pump.run(incoming, stop).await {
                 Ok(()) => tracing::debug!(router = %address, "link closed"),
                 Err(error) => tracing::warn!(router = %address, %error, "link to a node failed; it will be reopened"),
             }

@@ -1,5 +1,5 @@
-//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task. A link's *owner* is
-//! the local code that sends and receives its frames.
+//! Moves frames between a [`Link`] and a gRPC stream of batches. The pump's task receives, and the [outbox](super::outbox)
+//! sends. A link's *owner* is the local code that sends and receives its frames.
 //!
 //! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local
 //! receive channel. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its
@@ -11,31 +11,25 @@
 //! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
 //! ```
 //!
-//! A frame may [wait](crate::pacing) for others to share a batch with. Frames are never reordered.
-//!
 //! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame
 //! or exceeds its credits. Both halves then close, and each side notices. Frames that a side sent before dropping its
 //! half are still delivered if the peer takes them within [`CALL_TIMEOUT`]. When the process stops, they are discarded.
-//!
-//! The task yields before it sends a batch, so that every runnable task can add to the batch. This saves system calls.
 
 use std::collections::VecDeque;
-use std::pin::{Pin, pin};
-use std::time::Duration;
+use std::pin::pin;
 
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::PermitIterator;
-use tokio::task::yield_now;
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::CALL_TIMEOUT;
-use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, unpack};
+use super::batch::{Batch, unpack};
+use super::outbox::{self, Batches, OutboxHandle};
 use crate::convert::MalformedMessage;
-use crate::link::{Link, QUEUED_FRAMES_MAX};
-use crate::pacing::{Pacing, Urgency, WAITING_FRAMES_MAX};
+use crate::link::{self, Link, QUEUED_FRAMES_MAX};
 
 /// How many flow-control credits are granted to the peer at once. Each credit allows one frame.
 const CREDITS_PER_GRANT: usize = QUEUED_FRAMES_MAX / 4;
@@ -54,179 +48,85 @@ pub(super) enum LinkBroken {
     NoCredit,
 }
 
-/// Moves frames in both directions until the link ends. `transport_end` yields the frames that the local code sends on
-/// the link. `outgoing` takes the batches to send, and `incoming` yields the received ones. Frames of type
-/// `S` are sent in batches of type `Out`, and frames of type `R` are received in batches of type `In`.
-///
-/// # Errors
-/// The link ended without either side closing it.
-pub(super) async fn pump<S, R, Out, In>(
-    transport_end: Link<R, S>,
-    outgoing: mpsc::Sender<Out>,
-    mut incoming: impl Stream<Item = Result<In, Status>> + Unpin,
-    stop: CancellationToken,
-) -> Result<(), LinkBroken>
-where
-    Out: Batch,
-    Out::Frame: From<S>,
-    In: Batch,
-    R: TryFrom<In::Frame, Error = MalformedMessage>,
-{
-    let Link { sender: to_owner, receiver: mut from_owner } = transport_end;
-    let mut slots = ReservedSlots::default();
-    let mut owner_frames = Vec::new();
-    let mut outbox = Outbox::<Out>::default();
-    let mut flush_timer = pin!(sleep(Duration::ZERO));
-    let mut is_owner_closed = false;
-    let mut close_timer = pin!(sleep(CALL_TIMEOUT));
-    loop {
-        if is_owner_closed && from_owner.is_empty() && outbox.frames.is_empty() {
-            break;
-        }
-        let capacity = outbox.free_capacity();
-        tokio::select! {
-            () = stop.cancelled() => return Ok(()),
-            // Receive the peer's frames and credits.
-            batch = incoming.next() => {
-                let Some(batch) = batch.transpose()? else { return Ok(()) };
-                outbox.packs_runs |= batch.takes_runs();
-                let (frames, granted) = unpack(batch);
-                outbox.credits += granted as usize;
-                slots.deliver(frames)?;
-            }
-            // Reserve room for more of the peer's frames. This fails once the owner has dropped its receiver.
-            permits = to_owner.reserve_many(CREDITS_PER_GRANT), if !is_owner_closed => match permits {
-                Ok(permits) => slots.add(permits),
-                Err(_) => {
-                    is_owner_closed = true;
-                    from_owner.close();
-                    close_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
+/// The transport's end of a link, which sends frames of type `S` in batches of type `Out`, and receives frames of type
+/// `R`. Dropping it ends the link.
+pub(super) struct Pump<S, R, Out: Batch> {
+    // The owner's sender closes before its receiver does.
+    outbox: OutboxHandle<S, Out>,
+    to_owner: mpsc::Sender<R>,
+}
+
+impl<S, R, Out: Batch> Pump<S, R, Out> {
+    /// Creates a link. Returns the owner's end, the batches to send, and the pump.
+    pub(super) fn new_link() -> (Link<S, R>, Batches<S, Out>, Self) {
+        let (owner_end, Link { sender: to_owner, receiver: from_owner }) = link::pair();
+        let (outbox, batches) = outbox::new(from_owner);
+        (owner_end, batches, Self { outbox, to_owner })
+    }
+
+    /// Handles the peer's batches until the link ends.
+    ///
+    /// # Errors
+    /// The link ended without either side closing it.
+    pub(super) async fn run<In>(
+        self,
+        incoming: impl Stream<Item = Result<In, Status>> + Unpin,
+        stop: CancellationToken,
+    ) -> Result<(), LinkBroken>
+    where
+        In: Batch,
+        R: TryFrom<In::Frame, Error = MalformedMessage>,
+    {
+        stop.run_until_cancelled(self.receive(incoming)).await.unwrap_or(Ok(()))
+    }
+
+    async fn receive<In>(&self, mut incoming: impl Stream<Item = Result<In, Status>> + Unpin) -> Result<(), LinkBroken>
+    where
+        In: Batch,
+        R: TryFrom<In::Frame, Error = MalformedMessage>,
+    {
+        let mut slots = ReservedSlots { permits: VecDeque::new() };
+        let mut reservation = pin!(self.to_owner.reserve_many(CREDITS_PER_GRANT));
+        loop {
+            tokio::select! {
+                biased;
+                permits = &mut reservation => {
+                    // This fails once the owner has dropped its receiver.
+                    let Ok(permits) = permits else { break };
+                    slots.permits.push_back(permits);
+                    self.outbox.grant_credits(CREDITS_PER_GRANT as u32);
+                    reservation.set(self.to_owner.reserve_many(CREDITS_PER_GRANT));
                 }
-            },
-            // Move the owner's frames into the outbox. A count of 0 means that the owner has dropped its sender. The
-            // pump then ends, once the outbox is flushed.
-            count = from_owner.recv_many(&mut owner_frames, capacity), if capacity > 0 => {
-                if count > 0 {
-                    outbox.add_all(&mut owner_frames, flush_timer.as_mut());
-                    if outbox.is_flush_due {
-                        outbox.fill_before_flush(&mut from_owner).await;
-                    }
-                } else if outbox.frames.is_empty() {
-                    break;
-                } else {
-                    outbox.is_flush_due = true;
+                batch = incoming.next() => {
+                    let Some(batch) = batch.transpose()? else { return Ok(()) };
+                    slots.deliver(self.take_credits(batch))?;
                 }
             }
-            () = &mut flush_timer, if outbox.is_waiting() => outbox.is_flush_due = true,
-            () = &mut close_timer, if is_owner_closed => break,
-            // Send a batch if frames are due, or if there are credits to grant.
-            slot = outgoing.reserve(), if outbox.is_flush_due || slots.ungranted_credits > 0 => {
-                let Ok(slot) = slot else { return Ok(()) };
-                let granted = std::mem::take(&mut slots.ungranted_credits);
-                slot.send(outbox.take_batch(granted));
+        }
+        self.close(incoming).await;
+        Ok(())
+    }
+
+    /// Passes a batch's credits to the outbox, and returns its frames.
+    fn take_credits<In: Batch>(&self, batch: In) -> Vec<In::Frame> {
+        let takes_runs = batch.takes_runs();
+        let (frames, credits) = unpack(batch);
+        if credits > 0 {
+            self.outbox.add_credits(credits, takes_runs);
+        }
+        frames
+    }
+
+    /// Lets the outbox send its last frames, and waits until the peer has seen their end. Resetting the stream earlier
+    /// would lose frames in flight.
+    async fn close<In: Batch>(&self, mut incoming: impl Stream<Item = Result<In, Status>> + Unpin) {
+        self.outbox.close();
+        let peer_closed = async {
+            while let Some(Ok(batch)) = incoming.next().await {
+                self.take_credits(batch);
             }
-        }
-    }
-    drop(outgoing);
-    await_peer_close(incoming, &stop).await;
-    Ok(())
-}
-
-/// Waits until the peer has seen this side's end of stream. Resetting the stream earlier would lose frames in flight.
-async fn await_peer_close<In>(mut incoming: impl Stream<Item = Result<In, Status>> + Unpin, stop: &CancellationToken) {
-    let ended = async { while let Some(Ok(_)) = incoming.next().await {} };
-    tokio::select! {
-        () = ended => {}
-        () = sleep(CALL_TIMEOUT) => {}
-        () = stop.cancelled() => {}
-    }
-}
-
-/// The frames waiting to be sent, at most [`BATCH_FRAMES_MAX`].
-struct Outbox<B: Batch> {
-    frames: VecDeque<B::Frame>,
-    /// The highest urgency among the frames.
-    urgency: Option<Urgency>,
-    /// Whether the frames must be sent as soon as the stream takes a batch.
-    is_flush_due: bool,
-    /// Whether the peer has announced that it understands [runs](super::runs).
-    packs_runs: bool,
-    /// How many more frames the peer allows this side to send. A frame uses its credit when it enters the outbox.
-    credits: usize,
-    pacing: Pacing,
-}
-
-impl<B: Batch> Default for Outbox<B> {
-    fn default() -> Self {
-        Self {
-            frames: VecDeque::new(),
-            urgency: None,
-            packs_runs: false,
-            is_flush_due: false,
-            credits: 0,
-            pacing: Pacing::default(),
-        }
-    }
-}
-
-impl<B: Batch> Outbox<B> {
-    /// How many frames may be added. Zero once a flush is due, so that nothing delays the flush.
-    fn free_capacity(&self) -> usize {
-        if self.is_flush_due { 0 } else { self.credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
-    }
-
-    fn add(&mut self, frame: B::Frame) {
-        self.credits -= 1;
-        self.urgency = self.urgency.max(Some(B::urgency(&frame)));
-        self.frames.push_back(frame);
-        self.is_flush_due |= self.frames.len() >= WAITING_FRAMES_MAX;
-    }
-
-    /// Moves all of `frames` into the outbox, and schedules the flush: at once, or by setting `flush_timer`.
-    fn add_all<S>(&mut self, frames: &mut Vec<S>, flush_timer: Pin<&mut Sleep>)
-    where
-        B::Frame: From<S>,
-    {
-        let urgency_before = self.urgency;
-        for frame in frames.drain(..) {
-            self.add(B::Frame::from(frame));
-        }
-        // The batch's deadline changes only if a new frame is more urgent than all that are already waiting.
-        let has_become_more_urgent = self.urgency > urgency_before;
-        if has_become_more_urgent && let Some(urgency) = self.urgency {
-            match self.pacing.deadline(urgency, Instant::now()) {
-                Some(deadline) => flush_timer.reset(deadline),
-                None => self.is_flush_due = true,
-            }
-        }
-    }
-
-    /// Lets all runnable tasks send their frames, and adds as many as fit to the batch that is due. Under load, larger
-    /// batches are the main way to save CPU.
-    async fn fill_before_flush<S>(&mut self, from_owner: &mut mpsc::Receiver<S>)
-    where
-        B::Frame: From<S>,
-    {
-        yield_now().await;
-        while self.credits > 0 && self.frames.len() < BATCH_FRAMES_MAX {
-            let Ok(frame) = from_owner.try_recv() else { break };
-            self.add(B::Frame::from(frame));
-        }
-    }
-
-    /// Whether frames are waiting for the flush timer.
-    fn is_waiting(&self) -> bool {
-        !self.is_flush_due && !self.frames.is_empty()
-    }
-
-    /// Removes one batch of frames from the outbox, which also grants `granted_credits` to the peer. Frames that do not
-    /// fit must be sent without delay in the next batch.
-    fn take_batch(&mut self, granted_credits: u32) -> B {
-        self.pacing.record_batch(Instant::now());
-        let batch = next_batch(&mut self.frames, granted_credits, self.packs_runs);
-        self.is_flush_due = !self.frames.is_empty();
-        self.urgency = None;
-        batch
+        };
+        let _ = timeout(CALL_TIMEOUT, peer_closed).await;
     }
 }
 
@@ -234,22 +134,9 @@ impl<B: Batch> Outbox<B> {
 struct ReservedSlots<'a, R> {
     /// The reserved slots, in steps of [`CREDITS_PER_GRANT`]. The oldest step is used first.
     permits: VecDeque<PermitIterator<'a, R>>,
-    /// How many reserved channel slots have not yet been granted to the peer as flow-control credits.
-    ungranted_credits: u32,
 }
 
-impl<R> Default for ReservedSlots<'_, R> {
-    fn default() -> Self {
-        Self { permits: VecDeque::new(), ungranted_credits: 0 }
-    }
-}
-
-impl<'a, R> ReservedSlots<'a, R> {
-    fn add(&mut self, permits: PermitIterator<'a, R>) {
-        self.permits.push_back(permits);
-        self.ungranted_credits += CREDITS_PER_GRANT as u32;
-    }
-
+impl<R> ReservedSlots<'_, R> {
     /// Puts the peer's frames into the link's local receive channel, using one reserved channel slot for each.
     fn deliver<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
     where
@@ -269,12 +156,15 @@ impl<'a, R> ReservedSlots<'a, R> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+    use tokio::task::yield_now;
+    use tokio::time::Instant;
     use tokio_stream::wrappers::ReceiverStream;
     use tokio_util::task::TaskTracker;
 
     use super::*;
     use crate::attach::{ToManager, ToRouter};
-    use crate::link::{self, ManagerLink};
+    use crate::link::ManagerLink;
     use crate::pacing::ACK_DELAY;
     use crate::proto::{self, to_manager};
     use crate::{Epoch, Sequence, SessionId, ShardId};
@@ -282,16 +172,15 @@ mod tests {
     /// A manager's link whose peer is simulated by the test.
     struct TestLink {
         manager_link: ManagerLink,
-        sent_batches: mpsc::Receiver<proto::ToRouterBatch>,
+        sent_batches: Batches<ToRouter, proto::ToRouterBatch>,
         incoming: mpsc::Sender<Result<proto::ToManagerBatch, Status>>,
         pump_task: tokio::task::JoinHandle<Result<(), LinkBroken>>,
     }
 
     fn start_link() -> TestLink {
-        let (manager_link, transport_end) = link::pair::<ToRouter, ToManager>();
-        let (outgoing, sent_batches) = mpsc::channel(1);
+        let (manager_link, sent_batches, pump) = Pump::<ToRouter, ToManager, _>::new_link();
         let (incoming, received) = mpsc::channel(1);
-        let pumping = pump(transport_end, outgoing, ReceiverStream::new(received), CancellationToken::new());
+        let pumping = pump.run(ReceiverStream::new(received), CancellationToken::new());
         TestLink { manager_link, sent_batches, incoming, pump_task: TaskTracker::new().spawn(pumping) }
     }
 
@@ -300,10 +189,10 @@ mod tests {
         proto::ToManagerBatch { frames: vec![pong; count], credits: 0 }
     }
 
-    async fn expect_credits(sent: &mut mpsc::Receiver<proto::ToRouterBatch>, expected: usize) {
+    async fn expect_credits(sent: &mut Batches<ToRouter, proto::ToRouterBatch>, expected: usize) {
         let mut sum = 0;
         while sum < expected {
-            sum += sent.recv().await.expect("a batch").credits as usize;
+            sum += sent.next().await.expect("a batch").credits as usize;
         }
         assert_eq!(sum, expected);
     }
@@ -340,7 +229,7 @@ mod tests {
         let (owner, _) = link::pair();
         drop(std::mem::replace(&mut test_link.manager_link, owner));
         assert_eq!(grant_and_count_sent(100, &mut test_link).await, 5);
-        assert!(test_link.sent_batches.recv().await.is_none());
+        assert!(test_link.sent_batches.next().await.is_none());
     }
 
     /// Grants `credits` and returns how many of the ten frames are then sent.
@@ -349,7 +238,7 @@ mod tests {
         test_link.incoming.send(Ok(grant)).await.expect("the pump runs");
         let mut frames = 0;
         while frames < credits.min(5) as usize {
-            frames += test_link.sent_batches.recv().await.expect("a batch").frames.len();
+            frames += test_link.sent_batches.next().await.expect("a batch").frames.len();
         }
         frames
     }
@@ -366,21 +255,21 @@ mod tests {
         test_link.manager_link.sender.send(delivered(1)).await.expect("the link is up");
         for _ in 0..10 {
             yield_now().await;
+            assert!(test_link.sent_batches.next().now_or_never().is_none(), "the ack is delayed");
         }
-        assert!(test_link.sent_batches.try_recv().is_err(), "the ack is delayed");
         test_link.manager_link.sender.send(ToRouter::Ping).await.expect("the link is up");
-        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 2);
+        assert_eq!(test_link.sent_batches.next().await.expect("a batch").frames.len(), 2);
         assert!(started.elapsed() < ACK_DELAY);
         test_link.manager_link.sender.send(delivered(2)).await.expect("the link is up");
-        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 1);
+        assert_eq!(test_link.sent_batches.next().await.expect("a batch").frames.len(), 1);
         assert!(started.elapsed() >= ACK_DELAY);
         // The local side drops the link, so no further frame can follow.
         let started = Instant::now();
         test_link.manager_link.sender.send(delivered(3)).await.expect("the link is up");
         let (owner, _) = link::pair();
         drop(std::mem::replace(&mut test_link.manager_link, owner));
-        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 1);
-        assert!(test_link.sent_batches.recv().await.is_none());
+        assert_eq!(test_link.sent_batches.next().await.expect("a batch").frames.len(), 1);
+        assert!(test_link.sent_batches.next().await.is_none());
         assert!(started.elapsed() < ACK_DELAY);
     }
 

@@ -22,7 +22,8 @@ use super::attach::AttachService;
 use super::batch::Batch;
 use super::cluster::ClusterService;
 use super::forward::ForwardService;
-use super::pump::pump;
+use super::outbox::Batches;
+use super::pump::Pump;
 use super::raft::RaftService;
 use super::{
     CALL_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, HEADER_BYTES_MAX, HTTP2_FRAME_BYTES_MAX, MESSAGE_BYTES_MAX,
@@ -31,7 +32,7 @@ use super::{
 use crate::administration::Administration;
 use crate::cluster::ClusterAcceptor;
 use crate::convert::MalformedMessage;
-use crate::link::{self, AttachAcceptor, ForwardAcceptor, Link};
+use crate::link::{AttachAcceptor, ForwardAcceptor, Link};
 use crate::proto::administration_server::AdministrationServer;
 use crate::proto::attach_server::AttachServer;
 use crate::proto::cluster_server::ClusterServer;
@@ -192,7 +193,7 @@ impl LinkTasks {
         &self,
         incoming: Streaming<In>,
         peer: Option<String>,
-    ) -> (Link<S, R>, ReceiverStream<Out>)
+    ) -> (Link<S, R>, Batches<S, Out>)
     where
         S: Send + 'static,
         R: TryFrom<In::Frame, Error = MalformedMessage> + Send + 'static,
@@ -200,16 +201,15 @@ impl LinkTasks {
         Out::Frame: From<S>,
         In: Batch,
     {
-        let (owner_end, transport_end) = link::pair();
-        let (outgoing, batches) = mpsc::channel(1);
+        let (owner_end, batches, pump) = Pump::new_link();
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
-            match pump(transport_end, outgoing, incoming, stop).await {
+            match pump.run(incoming, stop).await {
                 Ok(()) => tracing::debug!(peer, "link closed"),
                 Err(error) => tracing::warn!(peer, %error, "link to a node failed; it will be reopened"),
             }
         });
-        (owner_end, ReceiverStream::new(batches))
+        (owner_end, batches)
     }
 
     /// Spawns the task that serves a link. When the node stops, the link ends, and so does the task.

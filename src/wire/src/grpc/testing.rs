@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::mpsc;
@@ -16,11 +17,11 @@ use tonic::Status;
 
 use super::appends::{self, QueuedAppend};
 use super::batch::Batch;
-use super::pump::pump;
+use super::pump::Pump;
 use crate::attach::{ToManager, ToRouter};
 use crate::convert::MalformedMessage;
 use crate::forward::{FromOwner, ToOwner};
-use crate::link::{self, ForwardLink, Link, ManagerLink, OwnerLink, QUEUED_FRAMES_MAX, RouterLink};
+use crate::link::{ForwardLink, Link, ManagerLink, OwnerLink, QUEUED_FRAMES_MAX, RouterLink};
 use crate::proto;
 use crate::raft::{
     AppendOutcome, AppendReply, AppendRequest, HeartbeatReply, NumberedAppend, RaftAcceptor, RaftCallError,
@@ -83,10 +84,13 @@ fn variant_name(message: &str, field: u32) -> Option<&'static str> {
     before_number.rsplit(' ').next()
 }
 
-/// One direction of a link: batches that go into `sender` come out of `receiver`.
-struct BatchStream<B> {
-    sender: mpsc::Sender<B>,
-    receiver: ReceiverStream<Result<B, Status>>,
+/// One direction of a link, whose batches are of type `B` and have frames of type `F`.
+struct Direction<'a, B, F> {
+    /// The names of the sender and the receiver.
+    ends: [&'a str; 2],
+    /// The name of the frames' protobuf message.
+    message: &'static str,
+    frames_of: fn(&B) -> &[F],
 }
 
 /// The links of one cluster, between nodes that are known by name. Dropping the transport ends them.
@@ -106,17 +110,31 @@ impl MeteredTransport {
 
     /// Opens a link from a connection manager to a router.
     pub fn attach(&self, manager: &str, router: &str) -> (ManagerLink, RouterLink) {
-        let requests =
-            self.stream([manager, router], "ToRouter", |batch: &proto::ToRouterBatch| batch.frames.as_slice());
-        let replies =
-            self.stream([router, manager], "ToManager", |batch: &proto::ToManagerBatch| batch.frames.as_slice());
+        let requests = Direction {
+            ends: [manager, router],
+            message: "ToRouter",
+            frames_of: |batch: &proto::ToRouterBatch| batch.frames.as_slice(),
+        };
+        let replies = Direction {
+            ends: [router, manager],
+            message: "ToManager",
+            frames_of: |batch: &proto::ToManagerBatch| batch.frames.as_slice(),
+        };
         self.spawn_pumps::<ToRouter, ToManager, _, _>(requests, replies)
     }
 
     /// Opens a forwarding link between two routers.
     pub fn forward(&self, from: &str, to: &str) -> (ForwardLink, OwnerLink) {
-        let requests = self.stream([from, to], "ToOwner", |batch: &proto::ToOwnerBatch| batch.frames.as_slice());
-        let replies = self.stream([to, from], "FromOwner", |batch: &proto::FromOwnerBatch| batch.frames.as_slice());
+        let requests = Direction {
+            ends: [from, to],
+            message: "ToOwner",
+            frames_of: |batch: &proto::ToOwnerBatch| batch.frames.as_slice(),
+        };
+        let replies = Direction {
+            ends: [to, from],
+            message: "FromOwner",
+            frames_of: |batch: &proto::FromOwnerBatch| batch.frames.as_slice(),
+        };
         self.spawn_pumps::<ToOwner, FromOwner, _, _>(requests, replies)
     }
 
@@ -156,9 +174,16 @@ impl MeteredTransport {
     }
 
     fn open_append_link(&self, from: &str, to: &str, acceptor: Arc<dyn RaftAcceptor>) -> mpsc::Sender<QueuedAppend> {
-        let requests = self.stream([from, to], "NumberedAppend", |batch: &proto::AppendBatch| batch.frames.as_slice());
-        let replies =
-            self.stream([to, from], "AppendOutcome", |batch: &proto::AppendOutcomeBatch| batch.frames.as_slice());
+        let requests = Direction {
+            ends: [from, to],
+            message: "NumberedAppend",
+            frames_of: |batch: &proto::AppendBatch| batch.frames.as_slice(),
+        };
+        let replies = Direction {
+            ends: [to, from],
+            message: "AppendOutcome",
+            frames_of: |batch: &proto::AppendOutcomeBatch| batch.frames.as_slice(),
+        };
         let (near, far) = self.spawn_pumps::<NumberedAppend, AppendOutcome, _, _>(requests, replies);
         let (queue_sender, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
         self.tasks.spawn(appends::send_requests(near, queue));
@@ -169,39 +194,37 @@ impl MeteredTransport {
     /// Joins two directions into a link with a pump at each end. Returns the requester's end and the replier's end.
     fn spawn_pumps<Request, Reply, RequestBatch, ReplyBatch>(
         &self,
-        requests: BatchStream<RequestBatch>,
-        replies: BatchStream<ReplyBatch>,
+        requests: Direction<'_, RequestBatch, RequestBatch::Frame>,
+        replies: Direction<'_, ReplyBatch, ReplyBatch::Frame>,
     ) -> (Link<Request, Reply>, Link<Reply, Request>)
     where
         Request: TryFrom<RequestBatch::Frame, Error = MalformedMessage> + Send + 'static,
         Reply: TryFrom<ReplyBatch::Frame, Error = MalformedMessage> + Send + 'static,
-        RequestBatch: Batch,
+        RequestBatch: Batch + Message + Default,
         RequestBatch::Frame: From<Request>,
-        ReplyBatch: Batch,
+        ReplyBatch: Batch + Message + Default,
         ReplyBatch::Frame: From<Reply>,
     {
-        let (near, near_transport) = link::pair::<Request, Reply>();
-        let (far, far_transport) = link::pair::<Reply, Request>();
-        self.tasks.spawn(pump(near_transport, requests.sender, replies.receiver, self.stop.clone()));
-        self.tasks.spawn(pump(far_transport, replies.sender, requests.receiver, self.stop.clone()));
+        let (near, request_batches, near_pump) = Pump::new_link();
+        let (far, reply_batches, far_pump) = Pump::new_link();
+        self.tasks.spawn(near_pump.run(self.carry(reply_batches, replies), self.stop.clone()));
+        self.tasks.spawn(far_pump.run(self.carry(request_batches, requests), self.stop.clone()));
         (near, far)
     }
 
-    /// One direction of a link, which counts, encodes, delays and decodes each batch.
-    fn stream<B: Message + Default + 'static, F: Message + 'static>(
+    /// Counts, encodes, delays and decodes each batch of one direction.
+    fn carry<B: Message + Default + 'static, F: Message + 'static>(
         &self,
-        ends: [&str; 2],
-        message: &'static str,
-        frames_of: fn(&B) -> &[F],
-    ) -> BatchStream<B> {
-        let (outgoing, mut sent) = mpsc::channel::<B>(1);
+        mut sent: impl Stream<Item = B> + Send + Unpin + 'static,
+        Direction { ends, message, frames_of }: Direction<'_, B, F>,
+    ) -> ReceiverStream<Result<B, Status>> {
         let (departures, mut in_flight) = mpsc::channel::<(Instant, Bytes)>(QUEUED_FRAMES_MAX);
         let (arrivals, incoming) = mpsc::channel::<Result<B, Status>>(1);
         let traffic = self.traffic.clone();
         let ends = ends.map(str::to_owned);
         // The sending side counts and encodes each batch, and stamps it with its arrival time.
         self.tasks.spawn(async move {
-            while let Some(batch) = sent.recv().await {
+            while let Some(batch) = sent.next().await {
                 traffic.lock().add_batch(&ends, message, frames_of(&batch));
                 let due = Instant::now() + LATENCY;
                 if departures.send((due, batch.encode_to_vec().into())).await.is_err() {
@@ -219,7 +242,7 @@ impl MeteredTransport {
                 }
             }
         });
-        BatchStream { sender: outgoing, receiver: ReceiverStream::new(incoming) }
+        ReceiverStream::new(incoming)
     }
 }
 
