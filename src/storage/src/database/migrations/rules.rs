@@ -6,7 +6,7 @@ use super::steps::{Step, parse};
 const FIRST_RELEASED_VERSION: u32 = 3;
 /// Migrations that run PL/pgSQL, which these rules cannot judge. The contract test
 /// `no_step_scans_a_table_while_it_blocks_writes` must fill the tables that they change.
-const PROCEDURAL_VERSIONS: &[u32] = &[16, 18, 27, 32, 34, 35];
+const PROCEDURAL_VERSIONS: &[u32] = &[16, 18, 27, 32, 34, 35, 37];
 
 /// The beginnings of statements that change only the catalog.
 const CATALOG_CHANGES: &[&str] = &[
