@@ -1,5 +1,5 @@
-//! Moves frames between a [`Link`] and a gRPC stream of batches. The pump's task receives, and the [outbox](super::outbox)
-//! sends. A link's *owner* is the local code that sends and receives its frames.
+//! Moves frames between a [`Link`] and a gRPC stream of batches. The pump's task receives, and the
+//! [outbox](super::outbox) sends. A link's *owner* is the local code that sends and receives its frames.
 //!
 //! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local
 //! receive channel. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its
