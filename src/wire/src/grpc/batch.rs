@@ -224,13 +224,13 @@ fn to_owner_urgency(frame: &to_owner::Frame) -> Urgency {
     }
 }
 
-/// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES_TARGET`].
-pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32, packs_runs: bool) -> B {
-    let mut frames = Vec::with_capacity(outbox.len());
+/// Takes frames from the front of `queue` until their size reaches [`BATCH_BYTES_TARGET`].
+pub(super) fn next_batch<B: Batch>(queue: &mut VecDeque<B::Frame>, credits: u32, packs_runs: bool) -> B {
+    let mut frames = Vec::with_capacity(queue.len());
     let mut bytes = 0;
     let mut last_fan_out = None;
     while bytes < BATCH_BYTES_TARGET {
-        let Some(mut frame) = outbox.pop_front() else { break };
+        let Some(mut frame) = queue.pop_front() else { break };
         if packs_runs
             && let Some(previous) = frames.last_mut()
             && let Some(packed_bytes) = B::pack(previous, &mut frame)
@@ -302,11 +302,11 @@ mod tests {
 
     #[test]
     fn batch_exceeds_its_limit_by_at_most_one_frame() {
-        let mut outbox: VecDeque<_> = [100 * 1024, 100 * 1024, 200 * 1024, 10].into_iter().map(frame).collect();
-        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 7, false);
+        let mut queue: VecDeque<_> = [100 * 1024, 100 * 1024, 200 * 1024, 10].into_iter().map(frame).collect();
+        let batch: proto::ToRouterBatch = next_batch(&mut queue, 7, false);
         assert_eq!((batch.frames.len(), batch.credits), (3, 7));
-        let batch: proto::ToRouterBatch = next_batch(&mut outbox, 0, false);
-        assert_eq!((batch.frames.len(), outbox.len()), (1, 0));
+        let batch: proto::ToRouterBatch = next_batch(&mut queue, 0, false);
+        assert_eq!((batch.frames.len(), queue.len()), (1, 0));
     }
 
     /// Returns the number of frames on the wire.
@@ -396,8 +396,8 @@ mod tests {
         let direct = groupchat("Hist!");
         let direct = Arc::new(Envelope::clone(&direct).with_to(Jid::parse("hag@example.com/pda").expect("a JID")));
         let stanzas = [&fan_out, &fan_out, &direct, &fan_out, &groupchat("Thrice")];
-        let mut outbox: VecDeque<_> = stanzas.iter().zip(0..).map(|(stanza, shard)| deliver(shard, stanza)).collect();
-        let batch: proto::ToManagerBatch = next_batch(&mut outbox, 0, false);
+        let mut queue: VecDeque<_> = stanzas.iter().zip(0..).map(|(stanza, shard)| deliver(shard, stanza)).collect();
+        let batch: proto::ToManagerBatch = next_batch(&mut queue, 0, false);
         let bytes = batch.encode_to_vec();
         assert_eq!(bytes.windows(4).filter(|it| it == b"mew'").count(), 1);
         let batch = proto::ToManagerBatch::decode(&*bytes).expect("a batch");

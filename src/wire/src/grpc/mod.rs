@@ -1,7 +1,7 @@
 //! Implements the protocols between nodes over gRPC: the client side, the server side, and the limits of both.
 //!
 //! - `batch`, `runs`: batches of frames and their size limits; frames that share a stanza or a recipient
-//! - `outbox`: collects a link's outgoing frames into batches
+//! - `send_queue`: collects a link's outgoing frames into batches
 //! - `pump`: moves frames between a [`Link`](crate::link::Link) and a stream of batches, with credit-based flow control
 //! - `connect`: one HTTP/2 connection to an authenticated node
 //! - [`dialer`](GrpcDialer): opens links and makes calls
@@ -27,10 +27,10 @@ mod cluster;
 mod connect;
 mod dialer;
 mod forward;
-mod outbox;
 mod pump;
 mod raft;
 mod runs;
+mod send_queue;
 mod server;
 mod socket;
 #[cfg(feature = "testing")]

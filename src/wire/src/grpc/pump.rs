@@ -1,5 +1,5 @@
 //! Moves frames between a [`Link`] and a gRPC stream of batches. The pump's task receives, and the
-//! [outbox](super::outbox) sends. A link's *owner* is the local code that sends and receives its frames.
+//! [send queue](super::send_queue) sends. A link's *owner* is the local code that sends and receives its frames.
 //!
 //! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local
 //! receive channel. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its
@@ -7,8 +7,8 @@
 //! buffer in between grows.
 //!
 //! ```text
-//! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   while there are credits
-//! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
+//! owner → Link channel (FRAMES_MAX) → send queue (BATCH_FRAMES_MAX) → one batch → HTTP/2   while there are credits
+//! owner ← Link channel (FRAMES_MAX) ← one batch ← HTTP/2                                   as many as were granted
 //! ```
 //!
 //! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame
@@ -27,7 +27,7 @@ use tonic::Status;
 
 use super::CALL_TIMEOUT;
 use super::batch::{Batch, unpack};
-use super::outbox::{self, Batches, OutboxHandle};
+use super::send_queue::{self, Batches, SendQueueHandle};
 use crate::convert::MalformedMessage;
 use crate::link::{self, Link, QUEUED_FRAMES_MAX};
 
@@ -52,7 +52,7 @@ pub(super) enum LinkBroken {
 /// `R`. Dropping it ends the link.
 pub(super) struct Pump<S, R, Out: Batch> {
     // The owner's sender closes before its receiver does.
-    outbox: OutboxHandle<S, Out>,
+    queue: SendQueueHandle<S, Out>,
     to_owner: mpsc::Sender<R>,
 }
 
@@ -60,8 +60,8 @@ impl<S, R, Out: Batch> Pump<S, R, Out> {
     /// Creates a link. Returns the owner's end, the batches to send, and the pump.
     pub(super) fn new_link() -> (Link<S, R>, Batches<S, Out>, Self) {
         let (owner_end, Link { sender: to_owner, receiver: from_owner }) = link::pair();
-        let (outbox, batches) = outbox::new(from_owner);
-        (owner_end, batches, Self { outbox, to_owner })
+        let (queue, batches) = send_queue::new(from_owner);
+        (owner_end, batches, Self { queue, to_owner })
     }
 
     /// Handles the peer's batches until the link ends.
@@ -94,7 +94,7 @@ impl<S, R, Out: Batch> Pump<S, R, Out> {
                     // This fails once the owner has dropped its receiver.
                     let Ok(permits) = permits else { break };
                     slots.permits.push_back(permits);
-                    self.outbox.grant_credits(CREDITS_PER_GRANT as u32);
+                    self.queue.grant_credits(CREDITS_PER_GRANT as u32);
                     reservation.set(self.to_owner.reserve_many(CREDITS_PER_GRANT));
                 }
                 batch = incoming.next() => {
@@ -107,20 +107,20 @@ impl<S, R, Out: Batch> Pump<S, R, Out> {
         Ok(())
     }
 
-    /// Passes a batch's credits to the outbox, and returns its frames.
+    /// Passes a batch's credits to the send queue, and returns its frames.
     fn take_credits<In: Batch>(&self, batch: In) -> Vec<In::Frame> {
         let takes_runs = batch.takes_runs();
         let (frames, credits) = unpack(batch);
         if credits > 0 {
-            self.outbox.add_credits(credits, takes_runs);
+            self.queue.add_credits(credits, takes_runs);
         }
         frames
     }
 
-    /// Lets the outbox send its last frames, and waits until the peer has seen their end. Resetting the stream earlier
+    /// Lets the last queued frames leave, and waits until the peer has seen their end. Resetting the stream earlier
     /// would lose frames in flight.
     async fn close<In: Batch>(&self, mut incoming: impl Stream<Item = Result<In, Status>> + Unpin) {
-        self.outbox.close();
+        self.queue.close();
         let peer_closed = async {
             while let Some(Ok(batch)) = incoming.next().await {
                 self.take_credits(batch);

@@ -22,9 +22,9 @@ use super::attach::AttachService;
 use super::batch::Batch;
 use super::cluster::ClusterService;
 use super::forward::ForwardService;
-use super::outbox::Batches;
 use super::pump::Pump;
 use super::raft::RaftService;
+use super::send_queue::Batches;
 use super::{
     CALL_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, HEADER_BYTES_MAX, HTTP2_FRAME_BYTES_MAX, MESSAGE_BYTES_MAX,
     PENDING_RESETS_MAX, PING_INTERVAL, PING_TIMEOUT, STREAM_WINDOW_BYTES, STREAMS_PER_CONNECTION_MAX,

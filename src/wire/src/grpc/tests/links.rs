@@ -96,7 +96,7 @@ async fn large_frames_arrive_in_order() {
 async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
     let total = 5 * QUEUED_FRAMES_MAX;
-    // The most frames in flight: both ends' full channels, plus the batches buffered in the outbox and the gRPC
+    // The most frames in flight: both ends' full channels, plus the batches buffered in the send queue and the gRPC
     // stream.
     let bound = 2 * QUEUED_FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
     let sent = Arc::new(AtomicUsize::new(0));

@@ -20,11 +20,11 @@ use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch};
 use crate::pacing::{Pacing, Urgency, WAITING_FRAMES_MAX};
 
 /// `None` once the link has ended.
-type SharedOutbox<S, B> = Arc<Mutex<Option<Outbox<S, B>>>>;
+type SharedSendQueue<S, B> = Arc<Mutex<Option<SendQueue<S, B>>>>;
 
 /// Creates the sending side of a link whose owner sends into `from_owner`.
-pub(super) fn new<S, B: Batch>(from_owner: mpsc::Receiver<S>) -> (OutboxHandle<S, B>, Batches<S, B>) {
-    let outbox = Outbox {
+pub(super) fn new<S, B: Batch>(from_owner: mpsc::Receiver<S>) -> (SendQueueHandle<S, B>, Batches<S, B>) {
+    let queue = SendQueue {
         from_owner,
         owner_frames: Vec::new(),
         frames: VecDeque::new(),
@@ -36,59 +36,59 @@ pub(super) fn new<S, B: Batch>(from_owner: mpsc::Receiver<S>) -> (OutboxHandle<S
         pacing: Pacing::default(),
         waker: Waker::noop().clone(),
     };
-    let shared = Arc::new(Mutex::new(Some(outbox)));
-    (OutboxHandle(shared.clone()), Batches(shared))
+    let shared = Arc::new(Mutex::new(Some(queue)));
+    (SendQueueHandle(shared.clone()), Batches(shared))
 }
 
-/// The batches to send. The stream ends after the owner's last frame, or when the [`OutboxHandle`] is dropped.
-pub(super) struct Batches<S, B: Batch>(SharedOutbox<S, B>);
+/// The batches to send. The stream ends after the owner's last frame, or when the [`SendQueueHandle`] is dropped.
+pub(super) struct Batches<S, B: Batch>(SharedSendQueue<S, B>);
 
 impl<S, B: Batch<Frame: From<S>>> Stream for Batches<S, B> {
     type Item = B;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<B>> {
         match &mut *self.0.lock() {
-            Some(outbox) => outbox.poll_batch(context),
+            Some(queue) => queue.poll_batch(context),
             None => Poll::Ready(None),
         }
     }
 }
 
-/// The receiving side's access to the outbox. Dropping it discards the unsent frames, and closes the owner's channel.
-pub(super) struct OutboxHandle<S, B: Batch>(SharedOutbox<S, B>);
+/// The receiving side's access to the queue. Dropping it discards the unsent frames, and closes the owner's channel.
+pub(super) struct SendQueueHandle<S, B: Batch>(SharedSendQueue<S, B>);
 
-impl<S, B: Batch> OutboxHandle<S, B> {
+impl<S, B: Batch> SendQueueHandle<S, B> {
     /// Adds credits that the peer has granted. With them, it announces whether it understands [runs](super::runs).
     pub(super) fn add_credits(&self, credits: u32, takes_runs: bool) {
-        self.change(|outbox| {
-            outbox.credits += credits as usize;
-            outbox.packs_runs |= takes_runs;
+        self.change(|queue| {
+            queue.credits += credits as usize;
+            queue.packs_runs |= takes_runs;
         });
     }
 
     /// Grants credits to the peer, without delay.
     pub(super) fn grant_credits(&self, credits: u32) {
-        self.change(|outbox| outbox.ungranted_credits += credits);
+        self.change(|queue| queue.ungranted_credits += credits);
     }
 
     /// Refuses further frames from the owner. Those that it has sent still leave.
     pub(super) fn close(&self) {
-        self.change(|outbox| outbox.from_owner.close());
+        self.change(|queue| queue.from_owner.close());
     }
 
-    fn change(&self, change: impl FnOnce(&mut Outbox<S, B>)) {
-        if let Some(outbox) = &mut *self.0.lock() {
-            change(outbox);
-            outbox.waker.wake_by_ref();
+    fn change(&self, change: impl FnOnce(&mut SendQueue<S, B>)) {
+        if let Some(queue) = &mut *self.0.lock() {
+            change(queue);
+            queue.waker.wake_by_ref();
         }
     }
 }
 
-impl<S, B: Batch> Drop for OutboxHandle<S, B> {
+impl<S, B: Batch> Drop for SendQueueHandle<S, B> {
     fn drop(&mut self) {
-        let outbox = self.0.lock().take();
-        if let Some(outbox) = outbox {
-            outbox.waker.wake();
+        let queue = self.0.lock().take();
+        if let Some(queue) = queue {
+            queue.waker.wake();
         }
     }
 }
@@ -102,7 +102,7 @@ enum Flush {
     Now,
 }
 
-struct Outbox<S, B: Batch> {
+struct SendQueue<S, B: Batch> {
     from_owner: mpsc::Receiver<S>,
     /// The buffer for reading `from_owner`.
     owner_frames: Vec<S>,
@@ -122,7 +122,7 @@ struct Outbox<S, B: Batch> {
     waker: Waker,
 }
 
-impl<S, B: Batch<Frame: From<S>>> Outbox<S, B> {
+impl<S, B: Batch<Frame: From<S>>> SendQueue<S, B> {
     fn poll_batch(&mut self, context: &mut Context<'_>) -> Poll<Option<B>> {
         self.waker.clone_from(context.waker());
         let is_input_ended = self.read_owner_frames(context);
