@@ -2,7 +2,6 @@
 //   /mint?alg=&key=&claims=   a token. For HS*, `key` is the shared key. Otherwise it names a key pair, which is created at first use
 //   /pem?alg=&key=            that pair's public key
 //   /jwks                     all public keys
-import "./node18.js";
 import { createServer } from "node:http";
 import { SignJWT, exportJWK, exportSPKI, generateKeyPair } from "jose";
 

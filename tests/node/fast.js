@@ -1,5 +1,4 @@
 // xmpp.js logs in with SASL2 and Bind 2, loses its connection, and resumes with FAST: node fast.js URL DOMAIN USER PASSWORD.
-import "./node18.js";
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { client, xml } from "@xmpp/client";

@@ -2,7 +2,6 @@
 //
 // For tests, GET /mint?user=NAME returns an opaque access token, and with `&jwt={…}` a JWT with these claims replaced.
 // With `&refresh`, it returns a refresh token.
-import "./node18.js";
 import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import { SignJWT, exportJWK, generateKeyPair } from "jose";

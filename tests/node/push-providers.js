@@ -9,7 +9,6 @@
 //   /script {token, responses}   sets its next responses, each {status, headers, body} or {stall: true}
 //   /down {down}                 closes all connections and resets new ones, or ends that
 //   /rotate                      writes a new APNs key with its id, and revokes the old one
-import "./node18.js";
 import { execFileSync } from "node:child_process";
 import { createECDH, createPublicKey, generateKeyPairSync, randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
