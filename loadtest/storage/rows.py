@@ -96,7 +96,7 @@ class Site:
     now: int = field(default_factory=lambda: int(time.time() * 1000))
 
     @classmethod
-    def of(cls, accounts: int) -> "Site":
+    def of(cls, accounts: int) -> Site:
         """A site with the usual proportions."""
         return cls(accounts, accounts // 10, accounts // 100, accounts // 100, accounts // 100, accounts * 10)
 

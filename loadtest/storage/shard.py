@@ -61,7 +61,7 @@ class Deliveries:
         return [it for messages in self.by_recipient.values() for it in messages]
 
 
-def hold_sessions(server: str, numbers: range, online_count: "Synchronized[int]") -> None:
+def hold_sessions(server: str, numbers: range, online_count: Synchronized[int]) -> None:
     """Keeps sessions online until the process is killed."""
 
     async def hold(number: int, admission: asyncio.Semaphore) -> None:

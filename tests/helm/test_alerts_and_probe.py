@@ -3,9 +3,9 @@
 import json
 import re
 import subprocess
+import tomllib
 
 import pytest
-import tomllib
 from chart import CLUSTER, TRIAL, refusal, render
 from harness import install
 

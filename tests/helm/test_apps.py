@@ -1,9 +1,9 @@
 """The values for chat inside an app: push, tokens, subscriptions, the inbox and the back end."""
 
 import json
+import tomllib
 
 import pytest
-import tomllib
 from app_secrets import app_secrets
 from chart import EXAMPLES, TRIAL, refusal, render, secret_holders
 

@@ -1,7 +1,8 @@
 """Scheduled backups and maintenance."""
 
-import pytest
 import tomllib
+
+import pytest
 from chart import CLUSTER, TRIAL, refusal, render
 
 BACKUP = {"backup": {"enabled": True}}

@@ -1,6 +1,7 @@
 """Several database hosts, and read replicas."""
 
 import tomllib
+
 from chart import CLUSTER, refusal, render, secret_holders
 
 

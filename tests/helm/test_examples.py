@@ -1,10 +1,10 @@
 """What must hold for the default values and every example."""
 
 import re
+import tomllib
 
 import kubernetes_validate
 import pytest
-import tomllib
 from chart import EXAMPLES, helm, pods, render
 from checks import assert_kubernetes_accepts, assert_server_accepts
 

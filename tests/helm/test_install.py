@@ -1,9 +1,9 @@
 """Trusted proxies, the first administrator, service accounts, the throw-away database, and the notes."""
 
 import re
+import tomllib
 
 import pytest
-import tomllib
 from chart import CLUSTER, EXAMPLES, TRIAL, helm, pods, refusal, render
 
 THROWAWAY = EXAMPLES["try-a-cluster"]

@@ -1,9 +1,9 @@
 """The bridges' metrics reach the monitoring system, and the dashboards fit their ConfigMap."""
 
 import json
+import tomllib
 
 import pytest
-import tomllib
 from chart import TRIAL, render
 
 BRIDGE = {"name": "a", "protocol": "mqtt", "domain": "mqtt.example.com", "existingSecret": "mqtt", "config": {"url": "mqtt://b"}}

@@ -1,8 +1,8 @@
 """A connection pooler in transaction mode."""
 
 import json
-
 import tomllib
+
 from chart import CLUSTER, render
 
 

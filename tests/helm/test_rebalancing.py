@@ -1,6 +1,7 @@
 """The values under `managers.rebalancing`."""
 
 import tomllib
+
 from chart import render
 
 

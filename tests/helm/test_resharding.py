@@ -1,7 +1,8 @@
 """What a change of routers.shards does."""
 
-import pytest
 import tomllib
+
+import pytest
 from chart import CLUSTER, refusal, render
 
 

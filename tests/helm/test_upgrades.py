@@ -2,10 +2,10 @@
 
 import json
 import shutil
+import tomllib
 
 import chart
 import pytest
-import tomllib
 import yaml
 from chart import CHART, CLUSTER, TRIAL, helm, refusal, render
 

@@ -2,9 +2,9 @@
 
 import json
 import subprocess
+import tomllib
 
 import pytest
-import tomllib
 from chart import CLUSTER, ROOT, TRIAL, helm, pods, refusal, render, secret_holders, server_pods
 from harness import install
 

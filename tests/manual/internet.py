@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from debian_machine import CONTAINER, Machine
 from harness import install
@@ -23,10 +23,8 @@ PRIVATE_ADDRESS = "10.0.0.1"
 ACME_DIRECTORY = "https://example.net:14000/dir"
 TIMEOUT_SECONDS = 120
 
-T = TypeVar("T")
 
-
-def eventually(check: Callable[[], T]) -> T:
+def eventually[T](check: Callable[[], T]) -> T:
     """Repeats a check until its assertions hold."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:

@@ -62,7 +62,7 @@ class Client(ABC):
         assert "type='result'" in start_tag, content
         return content
 
-    def assert_reaches(self, recipient: "Client") -> None:
+    def assert_reaches(self, recipient: Client) -> None:
         text = uuid.uuid4().hex
         self.send(f"<message xmlns='jabber:client' type='chat' to='{recipient.jid}'><body>{text}</body></message>")
         recipient.expect(f"<body>{text}</body>")

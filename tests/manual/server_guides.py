@@ -2,12 +2,12 @@
 
 import shutil
 import subprocess
+import tomllib
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-import tomllib
 from code_blocks import ROOT, Step, blocks
 from debian_machine import Machine, boot
 from harness import install

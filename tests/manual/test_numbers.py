@@ -2,8 +2,8 @@
 
 import functools
 import re
-
 import tomllib
+
 from markdown_pages import ROOT, Page, assert_no_problems, read_page, run_vesta
 
 BYTES = {"B": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}

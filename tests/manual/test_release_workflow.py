@@ -3,9 +3,9 @@
 import os
 import shutil
 import subprocess
+import tomllib
 
 import pytest
-import tomllib
 import yaml
 from code_blocks import ROOT
 from harness import run, tool

@@ -3,10 +3,10 @@
 import os
 import re
 import shutil
+import tomllib
 from contextlib import ExitStack
 
 import pytest
-import tomllib
 from code_blocks import ROOT, blocks
 from harness import install
 from terminal import PASSWORD, Terminal, assert_shows

@@ -6,9 +6,9 @@ import hmac
 import json
 import re
 import time
+import tomllib
 
 import pytest
-import tomllib
 from console import Console, assert_accessible
 from deployment import PASSWORD, Client, Server
 from harness import until

@@ -2,9 +2,9 @@
 
 import base64
 import hashlib
+import tomllib
 
 import openfire
-import tomllib
 from harness import run
 from vesta_process import BINARY, ENVIRONMENT
 

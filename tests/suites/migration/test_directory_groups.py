@@ -1,13 +1,13 @@
 """A directory's groups: their import from Openfire, and what each synchronization keeps."""
 
 import json
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import openfire
 import pytest
-import tomllib
 from administration import PASSWORD, add_users, sql
 from groups import (
     DEN,

@@ -1,10 +1,10 @@
 import json
 import subprocess
 import time
+import tomllib
 
 import openfire
 import pytest
-import tomllib
 from harness import run
 from installation import Vesta, new_database, psql, running_mariadb
 from openfire import PASSWORDS

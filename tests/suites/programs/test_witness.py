@@ -1,4 +1,4 @@
-"""slixmpp 1.17.0, which is the witness in all other tests."""
+"""slixmpp 1.18.0, which is the witness in all other tests."""
 
 import pytest
 from deployments import ROOM
