@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     # The tests use Debian's packages of other servers. Some create network and mount namespaces, and kill servers' process trees.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     env:
       VESTA_CACHE: /var/cache/vesta
@@ -27,6 +27,13 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      # Debian 12's Python and Node.js are too old for the tests. The version of Python is in .python-version.
+      - uses: astral-sh/setup-uv@v7
+        with:
+          activate-environment: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: actions/cache@v5
         with:
           path: |

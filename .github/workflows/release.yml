@@ -100,7 +100,7 @@ jobs:
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     # Debian 12's glibc is the oldest that the binaries support.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 120
     permissions:
       contents: read

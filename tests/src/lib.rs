@@ -45,6 +45,9 @@ pub mod redis;
 pub mod sandbox;
 pub mod transcript;
 
+// These are dependencies only for their features. Cargo.toml says why.
+use {str0m as _, vesta_connection_manager as _, vesta_engine as _};
+
 use std::time::Duration;
 
 /// The timeout for any wait in a test. It is far longer than a healthy server needs on a busy machine.

@@ -35,7 +35,17 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of log lines that a failed test prints.
 const LOG_TAIL_LINES: usize = 60;
 
-/// The path of the `vesta` binary: `VESTA_TEST_BINARY` if set, otherwise next to the tests.
+/// The directory `target/PROFILE`, which has the binaries and examples that were built with the tests.
+///
+/// # Panics
+/// The test does not run from Cargo's build directory.
+pub fn profile_directory() -> PathBuf {
+    let test_binary = std::env::current_exe().expect("a test runs from a file");
+    let build = test_binary.ancestors().find(|directory| directory.ends_with("build"));
+    build.and_then(Path::parent).expect("Cargo keeps tests below target/PROFILE/build").to_owned()
+}
+
+/// The path of the `vesta` binary: `VESTA_TEST_BINARY` if set, otherwise the one that was built with the tests.
 ///
 /// # Panics
 /// The binary is missing. The message says how to build it.
@@ -43,9 +53,7 @@ pub fn vesta_binary_path() -> PathBuf {
     if let Some(path) = std::env::var_os("VESTA_TEST_BINARY") {
         return path.into();
     }
-    // target/PROFILE/deps/e2e-HASH → target/PROFILE/vesta
-    let test_binary = std::env::current_exe().expect("a test runs from a file");
-    let path = test_binary.ancestors().nth(2).expect("cargo keeps tests in target/PROFILE/deps").join("vesta");
+    let path = profile_directory().join("vesta");
     assert!(path.exists(), "there is no {}: build it with `cargo build`, or run tests/run", path.display());
     path
 }

@@ -103,7 +103,8 @@ impl Scenario for ArchiveScenario {
         let pair_accounts = accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?;
         let progress = worker.progress.clone();
         let mut archives = Vec::new();
-        for pair in pair_accounts.chunks_exact(2) {
+        let (pairs, _) = pair_accounts.as_chunks();
+        for pair in pairs {
             archives.push(self.open_archive(&target, pair, &progress).await?);
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
@@ -147,7 +148,7 @@ impl ArchiveScenario {
     async fn open_archive(
         &self,
         target: &Target,
-        pair_accounts: &[Account],
+        pair_accounts: &[Account; 2],
         progress: &Arc<Progress>,
     ) -> Result<OpenArchive, Error> {
         // This session sends no presence, so it receives only responses to its own requests.
@@ -171,7 +172,7 @@ impl ArchiveScenario {
     async fn fill_archive(
         &self,
         target: &Target,
-        pair_accounts: &[Account],
+        pair_accounts: &[Account; 2],
         progress: &Arc<Progress>,
     ) -> Result<(), Error> {
         let shared = SharedState { recorder: Arc::default(), progress: progress.clone() };

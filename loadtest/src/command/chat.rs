@@ -232,7 +232,7 @@ impl ChatScenario {
         }
         let (target, accounts) = self.common.load()?;
         let connect = |pair_accounts| self.connect_pair(&target, pair_accounts, remote);
-        let pairs = accounts_of_pairs(&accounts, numbers)?.chunks_exact(2);
+        let (pairs, _) = accounts_of_pairs(&accounts, numbers)?.as_chunks();
         for_each_concurrently(pairs, CONCURRENT_CONNECTS, &worker.progress, connect).await
     }
 
@@ -240,12 +240,10 @@ impl ChatScenario {
     async fn connect_pair(
         &self,
         target: &Target,
-        pair_accounts: &[Account],
+        pair_accounts: &[Account; 2],
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<PairStreams, Error> {
-        let [sender_account, receiver_account] = pair_accounts else {
-            return Err(Error::Usage("a pair needs two accounts".into()));
-        };
+        let [sender_account, receiver_account] = pair_accounts;
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, sender_account, mechanism, "chat").await?;
         let (receiver_target, receiver_account) = match remote {

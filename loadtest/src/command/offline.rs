@@ -88,7 +88,8 @@ impl Scenario for OfflineScenario {
         let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
         progress.begin_stage("logging in", pair_accounts.len() as u64);
         let connect = |pair| self.connect(&context.target, pair);
-        let senders = for_each_concurrently(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
+        let (pairs, _) = pair_accounts.as_chunks();
+        let senders = for_each_concurrently(pairs, self.at_once, &progress, connect).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
         context.recorder.start_measurement();
         // The progress display counts messages, so `for_each_concurrently` gets a separate, hidden counter for sender
@@ -141,8 +142,8 @@ pub(super) fn with_phase_figures(report: Report, name: &str, events: u64, cost: 
 }
 
 impl OfflineScenario {
-    async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
-        let [sender, recipient] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
+    async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account; 2]) -> Result<Sender<'a>, Error> {
+        let [sender, recipient] = pair_accounts;
         let (mut stream, _) = log_in(target, sender, self.common.mechanism, "offline").await?;
         let is_resumable = false;
         enable(&mut stream, is_resumable).await?;

@@ -88,24 +88,43 @@ fn parse_unix_ms(text: &str) -> Option<u64> {
 
 text_type!(
     /// A user's address.
-    Account(BareJid), "account", "an account such as user@example.com", parse_jid_with_localpart, BareJid::to_string
+    Account(BareJid),
+    "account",
+    "an account such as user@example.com",
+    parse_jid_with_localpart,
+    BareJid::to_string
 );
 text_type!(
     /// A room's address.
-    Room(BareJid), "room", "a room such as garden@rooms.example.com", parse_jid_with_localpart, BareJid::to_string
+    Room(BareJid),
+    "room",
+    "a room such as garden@rooms.example.com",
+    parse_jid_with_localpart,
+    BareJid::to_string
 );
 text_type!(
     /// Any address.
-    Address(Jid), "address", "an XMPP address", |text| Jid::parse(text.trim()).ok(), Jid::to_string
+    Address(Jid),
+    "address",
+    "an XMPP address",
+    |text| Jid::parse(text.trim()).ok(),
+    Jid::to_string
 );
 text_type!(
     /// A domain.
-    Domain(BareJid), "domain", "a domain",
-    |text| BareJid::parse(text.trim()).ok().filter(|jid| jid.local().is_none()), BareJid::to_string
+    Domain(BareJid),
+    "domain",
+    "a domain",
+    |text| BareJid::parse(text.trim()).ok().filter(|jid| jid.local().is_none()),
+    BareJid::to_string
 );
 text_type!(
     /// A password. It is never shown or logged.
-    Password(Secret), "password", "a password", |text| (!text.is_empty()).then(|| text.into()), |_| "(hidden)".into()
+    Password(Secret),
+    "password",
+    "a password",
+    |text| (!text.is_empty()).then(|| text.into()),
+    |_| "(hidden)".into()
 );
 text_type!(
     /// A file's content, in base64. It is never shown or logged.
@@ -113,22 +132,33 @@ text_type!(
 );
 text_type!(
     /// Text that may have several lines.
-    Prose(String), "multiline", "text", |text| Some(text.replace("\r\n", "\n")), String::clone
+    Prose(String),
+    "multiline",
+    "text",
+    |text| Some(text.replace("\r\n", "\n")),
+    String::clone
 );
 text_type!(
     /// An instant, in milliseconds since 1970.
-    Time(u64), "date-time", "a time such as 2030-01-31T12:00:00Z",
-    parse_unix_ms, |time| DateTime::from_unix_ms(*time).to_string()
+    Time(u64),
+    "date-time",
+    "a time such as 2030-01-31T12:00:00Z",
+    parse_unix_ms,
+    |time| DateTime::from_unix_ms(*time).to_string()
 );
 text_type!(
     /// A day in UTC, counted from 1970.
-    Day(u64), "date", "a date such as 2030-01-31",
+    Day(u64),
+    "date",
+    "a date such as 2030-01-31",
     |text| parse_unix_ms(&format!("{text}T00:00:00Z")).map(|time| time / DAY_MS),
     |day| Time(day * DAY_MS).to_string().chars().take(DATE_CHARS).collect()
 );
 text_type!(
     /// A duration of at most ten years.
-    Period(Duration), "period", "a duration of at most 10 years, such as 30min, 12h or 90d",
+    Period(Duration),
+    "period",
+    "a duration of at most 10 years, such as 30min, 12h or 90d",
     |text| humantime::parse_duration(text).ok().filter(|period| period.as_secs() <= PERIOD_SECONDS_MAX),
     |period| humantime::format_duration(*period).to_string()
 );

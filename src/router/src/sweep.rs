@@ -15,7 +15,7 @@ const SWEEPS_PER_FULL_SCAN: u64 = 10;
 /// Sweeps the shards that this router leads periodically, until the router stops.
 pub async fn run(router: Arc<Router>) {
     let mut tick = tokio::time::interval(SWEEP_INTERVAL);
-    for round in 0_u64.. {
+    for round in 0..=u64::MAX {
         tick.tick().await;
         let now = clock::monotonic_now();
         let is_full_scan = round.is_multiple_of(SWEEPS_PER_FULL_SCAN);

@@ -183,7 +183,7 @@ impl RateLimit {
 
     /// Counts one event. Returns `false` instead if the current second has reached the limit.
     fn try_acquire(&self, now: u64, limit: u32) -> bool {
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next_state(state, now, limit)).is_ok()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next_state(state, now, limit)).is_ok()
     }
 
     /// Whether the limit allows one more event, without counting it.

@@ -284,7 +284,7 @@ async fn message_flood_to_one_account_does_not_block_other_accounts() {
 
 async fn send_in_loop(client: Client, to: String) {
     let to = Jid::parse(&to).expect("an address");
-    for number in 0.. {
+    for number in 0..=u64::MAX {
         let message = stanza::message(MessageType::Chat, to.clone(), &format!("{number}"));
         client.send(message).await.expect("the session lasts");
     }

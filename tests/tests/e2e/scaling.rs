@@ -56,8 +56,8 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
     // The original nodes are among those that leave: the bootstrap router, and every connection manager that the
     // clients have used so far.
     cluster.endpoints.admin_data_directory = cluster.routers[1].data_directory();
-    for leaving in 0..4 {
-        assert_stops_cleanly(&mut cluster.managers[leaving].process).await;
+    for leaving in &mut cluster.managers[..4] {
+        assert_stops_cleanly(&mut leaving.process).await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     }
     for leaving in [0, 3] {

@@ -24,7 +24,7 @@ impl XmppHandle {
     /// Subscribes to the link's node, if it has one, and subscribes again whenever the subscription is lost.
     pub(super) async fn stay_subscribed(&self, link: LinkId) {
         let Some((service, node)) = &self.links[link].node else { return };
-        for round in 1_u64.. {
+        for round in 1..=u64::MAX {
             self.wait_until_connected().await;
             let is_check_due = round.is_multiple_of(INTERVALS_PER_CHECK);
             if is_check_due && self.has_lost_subscription(service, node).await {

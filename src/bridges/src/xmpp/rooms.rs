@@ -186,7 +186,7 @@ impl XmppHandle {
     /// Joins the room as the bridge itself, rejoins whenever necessary, and shows a failure in the links' status.
     async fn stay_in_room(&self, room: &BareJid) {
         let mut connection = self.connection_generation.subscribe();
-        for round in 1_u64.. {
+        for round in 1..=u64::MAX {
             self.wait_until_connected().await;
             connection.mark_unchanged();
             if round.is_multiple_of(INTERVALS_PER_SELF_PING) && self.has_lost_room(room).await {

@@ -151,7 +151,8 @@ pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
         return None;
     };
     // The remaining words are pairs of a name and a value.
-    let optional = |name| rest.chunks_exact(2).find(|pair| pair[0] == name).map(|pair| pair[1]);
+    let (pairs, _) = rest.as_chunks();
+    let optional = |name| pairs.iter().find(|[key, _]| *key == name).map(|[_, value]| *value);
     let candidate = Element::new(ICE_UDP_NS, "candidate")
         .with("foundation", foundation)
         .with("component", component)

@@ -57,7 +57,7 @@ impl Author {
         let directory_bits = if access == Access::Write { READ | WRITE | SEARCH } else { READ | SEARCH };
         let entries =
             WalkDir::new(path).follow_links(true).into_iter().filter_entry(|it| it.file_name() != LOST_AND_FOUND);
-        let mut contents = entries.filter_map(|entry| entry.ok()?.metadata().ok());
+        let mut contents = entries.filter_map(|entry| entry.ok()?.path().metadata().ok());
         // The first of the ancestors is the path itself.
         let is_reachable = ancestors.iter().skip(1).all(|directory| self.is_permitted(directory, SEARCH));
         is_reachable && contents.all(|it| self.is_permitted(&it, if it.is_dir() { directory_bits } else { READ }))

@@ -299,11 +299,7 @@ fn take_membership(body: &mut &[u8]) -> Result<Membership, DecodeError> {
         let node = take_u64(body)?;
         members.insert(node, Member { name: take_text(body)?, address: take_text(body)? });
     }
-    // `Membership::new` refuses a membership without voters.
-    if sets.is_empty() && members.is_empty() {
-        return Ok(Membership::default());
-    }
-    Membership::new(sets, members).map_err(|_| DecodeError::Value("membership"))
+    super::types::membership(sets, members).map_err(|_| DecodeError::Value("membership"))
 }
 
 /// The version that this release writes.

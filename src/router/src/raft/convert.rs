@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::EntryPayload;
-use openraft::errors::MembershipError;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest as VoteRequestOf, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest as VoteRequestOf, VoteResponse,
 };
 use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
@@ -13,11 +12,9 @@ use vesta_wire::raft as wire;
 use vesta_wire::raft::TargetReplica;
 
 use super::types::{
-    CommandBatch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Types, Vote, log_id,
+    self, BadMembership, CommandBatch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership,
+    Types, Vote, log_id,
 };
-
-/// An invalid membership in a message: it has a voter without an address, or no voters. No member of a group sends one.
-pub(crate) type BadMembership = MembershipError<u64>;
 
 pub(crate) fn vote_to_wire(vote: &Vote) -> wire::Vote {
     wire::Vote { term: vote.leader_id.term, node: NodeId(vote.leader_id.voted_for), committed: vote.committed }
@@ -57,7 +54,7 @@ pub(crate) fn membership_from_wire(membership: wire::Membership) -> Result<Membe
         membership.voters.iter().map(|set| set.iter().map(|node| node.0).collect()).collect();
     let members: BTreeMap<u64, Member> =
         membership.members.iter().map(|router| (router.node.0, member_from_router(router))).collect();
-    Membership::new(voters, members)
+    types::membership(voters, members)
 }
 
 pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
@@ -99,24 +96,29 @@ pub(crate) fn append_from_wire(request: wire::AppendRequest) -> Result<AppendEnt
     })
 }
 
-pub(crate) fn append_reply_to_wire(reply: AppendEntriesResponse<Types>) -> wire::AppendReply {
+/// A follower accepts all of a request's entries or none.
+pub(crate) fn append_reply_to_wire(reply: AppendResult<Types>) -> wire::AppendReply {
     match reply {
-        AppendEntriesResponse::Success => wire::AppendReply::Success,
-        AppendEntriesResponse::PartialSuccess(last) => {
-            wire::AppendReply::PartialSuccess(last.as_ref().map(log_id_to_wire))
-        }
-        AppendEntriesResponse::Conflict => wire::AppendReply::Conflict,
-        AppendEntriesResponse::HigherVote(vote) => wire::AppendReply::HigherVote(vote_to_wire(&vote)),
+        Ok(_) => wire::AppendReply::Success,
+        Err(AppendError::Conflict { .. }) => wire::AppendReply::Conflict,
+        Err(AppendError::HigherVote(vote)) => wire::AppendReply::HigherVote(vote_to_wire(&vote)),
     }
 }
 
-pub(crate) fn append_reply_from_wire(reply: wire::AppendReply) -> AppendEntriesResponse<Types> {
-    match reply {
-        wire::AppendReply::Success => AppendEntriesResponse::Success,
-        wire::AppendReply::PartialSuccess(last) => AppendEntriesResponse::PartialSuccess(last.map(log_id_from_wire)),
-        wire::AppendReply::Conflict => AppendEntriesResponse::Conflict,
-        wire::AppendReply::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote_from_wire(vote)),
-    }
+/// The reply to a request whose entries follow `previous` and end at `last`. `None` if the reply cannot answer that
+/// request.
+pub(crate) fn append_reply_from_wire(
+    reply: wire::AppendReply,
+    previous: Option<wire::LogId>,
+    last: Option<wire::LogId>,
+) -> Option<AppendResult<Types>> {
+    let result = match reply {
+        wire::AppendReply::Success => Ok(last.map(log_id_from_wire)),
+        wire::AppendReply::PartialSuccess(accepted) => Ok(accepted.map(log_id_from_wire)),
+        wire::AppendReply::Conflict => Err(AppendError::Conflict { log_id: log_id_from_wire(previous?), hint: None }),
+        wire::AppendReply::HigherVote(vote) => Err(AppendError::HigherVote(vote_from_wire(vote))),
+    };
+    Some(result)
 }
 
 pub(crate) fn vote_request_to_wire(
@@ -129,15 +131,16 @@ pub(crate) fn vote_request_to_wire(
         vote: vote_to_wire(&request.vote),
         last_log_id: request.last_log_id.as_ref().map(log_id_to_wire),
         pre_vote,
-        leader_transfer: request.leadership_transfer,
+        leader_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-pub(crate) fn vote_request_from_wire(request: wire::VoteRequest) -> VoteRequestOf<Types> {
+/// A request does not name the leader that transfers its leadership. It counts as the one in the receiver's `own_vote`.
+pub(crate) fn vote_request_from_wire(request: wire::VoteRequest, own_vote: Vote) -> VoteRequestOf<Types> {
     VoteRequestOf {
         vote: vote_from_wire(request.vote),
         last_log_id: request.last_log_id.map(log_id_from_wire),
-        leadership_transfer: request.leader_transfer,
+        leadership_transfer_from: request.leader_transfer.then_some(own_vote),
     }
 }
 

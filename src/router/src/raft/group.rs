@@ -329,7 +329,7 @@ impl<M: Machine> Group<M> {
             snapshot_index: metrics.snapshot.map(|last| last.index()),
             purged_index: metrics.purged.map(|last| last.index()),
             voters: membership.voter_ids().map(NodeId).collect(),
-            learners: membership.learner_ids().map(NodeId).collect(),
+            learners: membership.non_write_voter_ids().map(NodeId).collect(),
         }
     }
 
@@ -457,7 +457,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
             return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last_log_id });
         }
         let pre_vote = request.pre_vote;
-        let request = convert::vote_request_from_wire(request);
+        let request = convert::vote_request_from_wire(request, current_vote);
         let reply =
             if pre_vote { self.inner.raft.pre_vote(request).await } else { self.inner.raft.vote(request).await };
         reply.map(convert::vote_reply_to_wire).map_err(to_stopped_refusal)

@@ -18,8 +18,8 @@ use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use vesta_wire::attach::RouterInfo;
@@ -30,7 +30,12 @@ use super::followers::Followers;
 use super::types::{LogId, Member, Snapshot, Types, Vote};
 
 type CallError = RPCError<Types>;
-type Replies<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, CallError>>;
+type Replies<'s> = BoxStream<'s, Result<AppendResult<Types>, CallError>>;
+
+/// No correct follower sends this reply.
+#[derive(Debug, thiserror::Error)]
+#[error("the follower reports a conflict at the start of the log")]
+struct ConflictAtStart;
 
 /// Creates a group's connections to other members.
 pub(crate) struct Network {
@@ -108,22 +113,24 @@ impl RaftNetworkV2<Types> for Connection {
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, CallError> {
+    ) -> Result<AppendResult<Types>, CallError> {
         let timeout = if request.entries.is_empty() { option.hard_ttl() } else { self.append_timeout };
         let mut request = convert::append_to_wire(self.receiver(), request);
         let member = self.target.node;
         let term = request.vote.term;
         let leader_commit = request.leader_commit.map(|it| it.index);
-        let last = request.entries.last().map(|it| it.id).or(request.prev_log_id);
+        let previous = request.prev_log_id;
+        let last = request.entries.last().map(|it| it.id).or(previous);
         // A follower that lacks an entry which it has acknowledged learns from this flag that it was rolled back.
         request.is_prev_acknowledged =
-            request.prev_log_id.is_some_and(|previous| self.followers.has_acknowledged(member, term, previous.index));
+            previous.is_some_and(|previous| self.followers.has_acknowledged(member, term, previous.index));
         let call = self.dialer.append(&self.target, request);
         let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
         if let (AppendReply::Success, Some(last)) = (&reply, last) {
             self.followers.record_append(member, term, last.index, leader_commit);
         }
-        Ok(convert::append_reply_from_wire(reply))
+        let result = convert::append_reply_from_wire(reply, previous, last);
+        result.ok_or_else(|| RPCError::Unreachable(Unreachable::new(&ConflictAtStart)))
     }
 
     fn stream_append<'s, S>(

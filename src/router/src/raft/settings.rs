@@ -76,6 +76,7 @@ impl RaftSettings {
             enable_pre_vote: Some(true),
             // The `timers` module triggers heartbeats and elections instead.
             enable_tick: false,
+            enable_elect: false,
             // A restarted leader must win a new election, so that its first entry has a new term. Applying that entry
             // proves that it has applied everything it committed before ([`super::leadership`]).
             enable_leader_restore: Some(false),

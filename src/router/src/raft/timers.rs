@@ -1,8 +1,8 @@
 //! A replica's heartbeat and election timers. A leader sends heartbeats, and a follower that has had no contact with a
 //! leader for too long starts an election.
 //!
-//! openraft's ticks are off, because they would poll each group twenty times a second. Here a replica sleeps until a
-//! timer expires, and a leader until [`super::heartbeats`] finds that its group needs a heartbeat of its own.
+//! openraft's timers are off, because they know nothing of shared heartbeats. Here a replica sleeps until a timer
+//! expires, and a leader until [`super::heartbeats`] finds that its group needs a heartbeat of its own.
 //!
 //! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the
 //! other ([`LastLeaderContact::record_leader_exit`]).
@@ -178,7 +178,9 @@ pub(crate) async fn run<M: Machine>(
 async fn abort_transfer<M: Machine>(raft: &Raft<Types, StateMachine<M>>, term: u64) -> Result<(), Fatal<Types>> {
     const NO_NODE: u64 = 0;
     let last_log_id = raft.data_metrics().borrow_watched().last_log;
-    let request = VoteRequest { vote: Vote::new(term + 1, NO_NODE), last_log_id, leadership_transfer: true };
+    let own_vote = raft.metrics().borrow_watched().vote;
+    let request =
+        VoteRequest { vote: Vote::new(term + 1, NO_NODE), last_log_id, leadership_transfer_from: Some(own_vote) };
     raft.vote(request).await.map_err(|_| Fatal::Stopped)?;
     raft.trigger().elect(WITH_PRE_VOTE).await
 }

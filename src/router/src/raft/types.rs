@@ -1,6 +1,7 @@
 //! The types with which openraft is instantiated. They do not leave this module. Other code uses the types of
 //! `vesta_wire::raft`, and [`super::convert`] translates.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -24,12 +25,12 @@ pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
-pub(crate) type Payload = openraft::EntryPayload<CommandBatch, u64, Member>;
+pub(crate) type Payload = openraft::EntryPayload<CommandBatch, Membership>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Member>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Member>;
-pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Member, Bytes>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Membership>;
+pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, Bytes>;
 pub(crate) type Metrics = openraft::RaftMetrics<Types>;
 
 /// The commands of one entry, encoded by [`super::codec::encode_batch`].
@@ -56,6 +57,26 @@ pub(crate) struct Member {
     pub(crate) name: Arc<str>,
     /// The member's address, as `host:port`.
     pub(crate) address: Arc<str>,
+}
+
+/// An invalid membership in a message or a record. No member of a group writes one.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BadMembership {
+    #[error("the membership has an empty set of voters")]
+    NoVoters,
+    #[error("the membership has a voter without an address")]
+    NoAddress,
+}
+
+/// Builds a membership from its sets of voters, of which there are two during a change.
+pub(crate) fn membership(
+    voters: Vec<BTreeSet<u64>>,
+    members: BTreeMap<u64, Member>,
+) -> Result<Membership, BadMembership> {
+    if voters.iter().any(BTreeSet::is_empty) {
+        return Err(BadMembership::NoVoters);
+    }
+    Membership::new(voters, members).map_err(|_| BadMembership::NoAddress)
 }
 
 /// Builds the id of a log entry.

@@ -17,8 +17,13 @@ pub(super) fn client_config(pem: &[u8]) -> Result<ClientConfig, String> {
         CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|error| unusable(&error))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted_certificates.iter().cloned());
-    let chain_verifier = WebPkiServerVerifier::builder(Arc::new(roots)).build().map_err(|error| unusable(&error))?;
-    let builder = ClientConfig::builder()
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let chain_verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone())
+        .build()
+        .map_err(|error| unusable(&error))?;
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| format!("cannot set up TLS: {error}"))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(ApiServerVerifier { trusted_certificates, chain_verifier }));
     Ok(builder.with_no_client_auth())

@@ -25,7 +25,7 @@ pub fn start_example(server: &Server, name: &str, arguments: &[&str]) -> Process
         [format!("juliet@{DOMAIN}"), PASSWORD.into(), server.starttls_address.to_string(), certificate_path(server)];
     let environment =
         ["XMPP_ACCOUNT", "XMPP_PASSWORD", "XMPP_SERVER", "XMPP_CA"].map(String::from).into_iter().zip(login).collect();
-    let program = std::env::current_exe().expect("a path").with_file_name("../examples").join(name);
+    let program = vesta_tests::process::profile_directory().join("examples").join(name);
     let log = server.vesta_server().directory().join(format!("{name}.log"));
     Process::start_program(
         name,

@@ -24,7 +24,9 @@ const REFUSAL: &str = "<ErrorResponse><Error><Code>AccessDenied</Code>\
 fn tls_acceptor(directory: &Path) -> TlsAcceptor {
     let certificate = CertificateDer::from_pem_file(directory.join("server.pem")).expect("a certificate");
     let key = PrivateKeyDer::from_pem_file(directory.join("server.key")).expect("a key");
-    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let config = builder.expect("a protocol version").with_no_client_auth().with_single_cert(vec![certificate], key);
     Arc::new(config.expect("a matching key")).into()
 }
 

@@ -125,7 +125,7 @@ fn content_headers(declared: &str) -> (&'static str, &'static str) {
 fn requested_range(headers: &HeaderMap, size: u64) -> Result<Option<Range<u64>>, impl std::error::Error + use<>> {
     let text = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
     let parsed = text.and_then(|text| http_range_header::parse_range_header(text).ok());
-    let Some(single_range) = parsed.filter(|parsed| parsed.ranges.len() == 1) else { return Ok(None) };
+    let Some(single_range) = parsed.filter(|parsed| parsed.len() == 1) else { return Ok(None) };
     single_range.validate(size).map(|ranges| {
         // The header's ranges include their last byte, whereas a `Range` excludes its end.
         let range = ranges.first()?;
