@@ -71,8 +71,8 @@ pub(super) async fn with_accounts(store: &SqlStore, domains: &[String]) -> Resul
     let sql = store.for_dialect(
         "SELECT due FROM json_array_elements_text($1::json) due \
          WHERE (SELECT 1 FROM accounts WHERE domain = due ORDER BY domain LIMIT 1) = 1",
-        "SELECT value AS due FROM json_each($1) \
-         WHERE (SELECT 1 FROM accounts WHERE domain = value ORDER BY domain LIMIT 1) = 1",
+        // With an `ORDER BY`, SQLite would sort all of the domain's accounts.
+        "SELECT value AS due FROM json_each($1) WHERE (SELECT 1 FROM accounts WHERE domain = value LIMIT 1) = 1",
     );
     read_due(store, sql, &[json!(domains).to_string().as_str().into()]).await
 }
