@@ -1,6 +1,6 @@
 //! Checks that joining and leaving a room complete, whichever leader is lost meanwhile (P5).
 
-use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
+use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType, ns};
 
 use super::occupants::OccupancyChange;
 
@@ -31,7 +31,13 @@ impl JoinState {
                 JoinState::Joined
             }
             (JoinState::Leaving, StanzaType::Presence(Unavailable)) if is_own => JoinState::Outside,
-            (JoinState::Joining(_) | JoinState::Leaving, StanzaType::Presence(Error)) => JoinState::Refused,
+            (JoinState::AwaitingSubject | JoinState::Joined, StanzaType::Presence(Unavailable))
+                if is_own && is_removal_after_loss(stanza) =>
+            {
+                JoinState::Outside
+            }
+            // A join can time out after a part of its response, if the room's leader was lost meanwhile.
+            (_, StanzaType::Presence(Error)) if self.is_waiting() => JoinState::Refused,
             _ => return,
         };
     }
@@ -40,6 +46,13 @@ impl JoinState {
     pub(super) fn is_waiting(&self) -> bool {
         matches!(self, JoinState::Joining(_) | JoinState::AwaitingSubject | JoinState::Leaving)
     }
+}
+
+/// Whether a presence has the status 333: the room has removed an occupant that missed some of its stanzas.
+fn is_removal_after_loss(presence: &Envelope) -> bool {
+    let presence = presence.to_element().expect("a room sends valid XML");
+    let Some(details) = presence.child(ns::MUC_USER, "x") else { return false };
+    details.children().any(|status| status.attribute("code") == Some("333"))
 }
 
 /// Whether `user` is in the room, according to its last join or leave in `changes`.
@@ -65,5 +78,16 @@ mod tests {
         assert_eq!(after("1", [&own, &subject]), JoinState::Joined);
         assert!(after("1", [&subject, &own]).is_waiting());
         assert!(after("2", [&own, &subject]).is_waiting(), "the response belongs to an earlier join");
+    }
+
+    #[test]
+    fn only_status_333_ends_a_stay_that_the_user_has_not_ended() {
+        for (code, expected) in [(333, JoinState::Outside), (110, JoinState::Joined)] {
+            let details = format!("<x xmlns='{}'><status code='{code}'/></x>", ns::MUC_USER);
+            let xml = format!("<presence xmlns='{}' type='unavailable'>{details}</presence>", ns::CLIENT);
+            let mut state = JoinState::Joined;
+            state.apply(&Envelope::read_standalone(xml.as_bytes()).expect("a stanza"), true);
+            assert_eq!(state, expected);
+        }
     }
 }

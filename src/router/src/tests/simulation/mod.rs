@@ -235,10 +235,11 @@ fn planted_bugs_are_found() {
     for (bug, rule, last_finding_seed) in [
         (InjectedBug::NoDeduplication, "NoDuplicates", 0),
         (InjectedBug::IdReused, "NothingForgotten", 1),
-        (InjectedBug::HastyAcknowledgement, "NothingLost", 4),
+        (InjectedBug::HastyAcknowledgement, "NothingLost", 2),
         (InjectedBug::NoFence, "NoDuplicates", 11),
-        (InjectedBug::EpochNotChecked, "SessionKept", 3),
-        (InjectedBug::VoteNotSynced, "OneLeader", 5),
+        (InjectedBug::EpochNotChecked, "SessionKept", 12),
+        // openraft asserts that a new leader's term is higher than that of its last entry.
+        (InjectedBug::VoteNotSynced, "Panicked", 84),
     ] {
         let finds = |seed: &u64| {
             run_in_subprocess(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|violated| violated == rule)

@@ -104,7 +104,11 @@ impl RunOutcome {
         let acked = parse_next_number(&mut fields);
         let history_hash = parse_next_number(&mut fields);
         let violated_rules = fields.next().unwrap_or_default().split(',').filter(|rule| !rule.is_empty());
-        let violated_rules = violated_rules.map(str::to_owned).collect();
+        let mut violated_rules = Vec::from_iter(violated_rules.map(str::to_owned));
+        // A panic in a task does not end the run.
+        if output.contains(" panicked at ") {
+            violated_rules.push("Panicked".to_owned());
+        }
         Self {
             elapsed: Duration::from_millis(elapsed),
             acked_stanza_count: acked,
