@@ -154,7 +154,12 @@ fn accepting_leader(
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
     let Some(sender) = &stanza.from else { return };
-    let shard = shard_of(sender.bare_str(), router.shard_count());
+    let shard_count = router.shard_count();
+    // A router that has not joined yet cannot tell the sender's shard.
+    if shard_count == 0 {
+        return;
+    }
+    let shard = shard_of(sender.bare_str(), shard_count);
     if term > router.leader(shard).term {
         router.learn_leader(Leader { shard, term, node: Some(node) });
     }

@@ -267,3 +267,31 @@ async fn stored_message_does_not_bounce_when_its_confirmation_is_lost() {
     let ids = Vec::from_iter(manager.take_inbox(recipient).into_iter().filter_map(|it| it.id.map(String::from)));
     assert_eq!(ids, ["confirmed", "stored"]);
 }
+
+/// A router that has lost its disk gets broadcasts at its old address before it knows the number of shards.
+#[tokio::test(start_paused = true)]
+async fn router_that_has_not_joined_infers_no_leader_from_a_broadcast() {
+    let cluster = TestCluster::single_router().await;
+    let node = cluster.new_node(ROUTER_NAMES[0]);
+    cluster.network.nodes.lock().insert(ROUTER_NAMES[0].to_owned(), node.clone());
+    let mut link = cluster.link_from_fake_router().await;
+    let occupant = room_jid("coven").with_resource("firstwitch").expect("a nick");
+    let presence = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(occupant);
+    let frame = ToOwner::Stanza {
+        request_number: 1,
+        shard: ShardId(1),
+        ingress: None,
+        starts_retransmission: false,
+        stanza: Arc::new(presence),
+        recipients: vec![Jid::parse("juliet@example.com/balcony").expect("a JID")],
+        term: Term(9),
+        trace: Trace::NONE,
+        further_parts: Vec::new(),
+    };
+    link.sender.send(frame).await.expect("the link is up");
+    let answer = await_with_timeout("an answer", link.receiver.recv()).await;
+    assert!(matches!(answer, Some(FromOwner::NotLeader { .. })), "{answer:?}");
+    for shard in (0..SHARD_COUNT).map(ShardId) {
+        assert_eq!(node.router.leader(shard).node, None, "{shard}");
+    }
+}
