@@ -1,4 +1,4 @@
-//! Runs many Raft groups on one node, using openraft (0.10.0-alpha.37), whose types stay in this module.
+//! Runs many Raft groups on one node, using openraft, whose types stay in this module.
 //!
 //! A [`RaftHost`] keeps the logs of all groups (in memory, or on one shared disk with one fsync per batch) and
 //! dispatches the calls of other nodes to the right group. A [`Group`] is one replica: it accepts commands, applies
