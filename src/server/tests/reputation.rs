@@ -1,10 +1,12 @@
 //! Contract tests for both address reputation stores: one connection manager's local store, and the shared one in a
 //! real Redis.
 
-use std::net::{IpAddr, Ipv4Addr, TcpListener};
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use tokio::net::TcpSocket;
 use vesta_connection_manager::reputation::{LocalReputation, LoginFailureCounts, ReputationStore};
 use vesta_server::compose::RedisReputation;
 use vesta_server::config::secrets::Credentials;
@@ -23,17 +25,28 @@ fn account(localpart: &str) -> BareJid {
 /// A Redis server for one test, killed on drop.
 struct Redis {
     process: Child,
-    port: String,
+    port: ReservedPort,
     url: String,
     _directory: tempfile::TempDir,
 }
 
-fn free_port() -> String {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
-        .and_then(|socket| socket.local_addr())
-        .expect("a port")
-        .port()
-        .to_string()
+/// A port that the kernel gives to no other socket, but on which Redis may listen: both set `SO_REUSEADDR`. Until then,
+/// the port refuses connections.
+struct ReservedPort(TcpSocket);
+
+impl ReservedPort {
+    fn new() -> Self {
+        let socket = TcpSocket::new_v4().expect("a socket");
+        socket.set_reuseaddr(true).expect("a supported option");
+        socket.bind((Ipv4Addr::LOCALHOST, 0).into()).expect("a port");
+        Self(socket)
+    }
+}
+
+impl fmt::Display for ReservedPort {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.local_addr().expect("the socket is bound").port().fmt(formatter)
+    }
 }
 
 async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool) {
@@ -60,7 +73,7 @@ impl Redis {
     }
 
     fn start_with(config: &str, arguments: &[&str]) -> Self {
-        let port = free_port();
+        let port = ReservedPort::new();
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("redis.conf");
         std::fs::write(&file, format!("bind 127.0.0.1\nport {port}\n{config}")).expect("a writable directory");
@@ -71,7 +84,7 @@ impl Redis {
     }
 
     fn run_cli(&self, command: &str) -> String {
-        let output = Command::new("redis-cli").args(["-p", &self.port]).args(command.split(' ')).output();
+        let output = Command::new("redis-cli").args(["-p", &self.port.to_string()]).args(command.split(' ')).output();
         String::from_utf8_lossy(&output.expect("redis-cli runs").stdout).into_owned()
     }
 
@@ -186,7 +199,7 @@ async fn reconnects_to_new_primary_after_demotion() {
     let (old, new) = Redis::primary_and_replica().await;
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("redis://{}", listener.local_addr().unwrap());
-    let (primary, current) = tokio::sync::watch::channel(old.port.clone());
+    let (primary, current) = tokio::sync::watch::channel(old.port.to_string());
     let mut proxy = tokio::task::JoinSet::new();
     proxy.spawn(async move {
         let mut connections = tokio::task::JoinSet::new();
@@ -199,7 +212,7 @@ async fn reconnects_to_new_primary_after_demotion() {
     let reputation = connect(&url, "cm-1", HOUR).await;
     new.run_cli("REPLICAOF NO ONE");
     old.run_cli(&format!("REPLICAOF 127.0.0.1 {}", new.port));
-    primary.send_replace(new.port.clone());
+    primary.send_replace(new.port.to_string());
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     assert_eq!(new.run_cli("ZCARD vesta:bans"), "1\n");
 }
@@ -211,9 +224,9 @@ async fn sentinel_finds_the_primary_before_and_after_failover() {
     let config = format!("sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 500", old.port);
     let sentinel = Redis::start_with(&config, &["--sentinel"]);
     sentinel.wait_for_reply("SENTINEL REPLICAS main", "master-link-status\nok").await;
-    let reputation =
-        connect(&format!("redis+sentinel://127.0.0.1:{},127.0.0.1:{}/main", free_port(), sentinel.port), "cm-1", HOUR)
-            .await;
+    let closed_port = ReservedPort::new();
+    let url = format!("redis+sentinel://127.0.0.1:{closed_port},127.0.0.1:{}/main", sentinel.port);
+    let reputation = connect(&url, "cm-1", HOUR).await;
     assert_counts_failures(&reputation).await;
     drop(old);
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
@@ -227,10 +240,11 @@ async fn sentinel_finds_the_primary_before_and_after_failover() {
 #[tokio::test]
 #[ignore = "needs Redis: tests/run --ci"]
 async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
-    let config = || {
-        format!("cluster-enabled yes\ncluster-port {}\ncluster-node-timeout 1000\nrepl-diskless-sync no", free_port())
+    let bus_ports = [(); 6].map(|()| ReservedPort::new());
+    let config = |bus_port| {
+        format!("cluster-enabled yes\ncluster-port {bus_port}\ncluster-node-timeout 1000\nrepl-diskless-sync no")
     };
-    let mut nodes: Vec<_> = (0..6).map(|_| Redis::start_with(&config(), &[])).collect();
+    let mut nodes: Vec<_> = bus_ports.iter().map(|bus_port| Redis::start_with(&config(bus_port), &[])).collect();
     for node in &nodes {
         node.wait_for_reply("PING", "PONG").await;
     }

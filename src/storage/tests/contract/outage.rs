@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use vesta_engine::store::Change;
@@ -16,7 +16,8 @@ use crate::support::{LEADER_FENCE, TestDatabase, create_account};
 
 /// A TCP relay to the database server. While it is stopped, its port refuses connections.
 struct TcpProxy {
-    port: u16,
+    /// Keeps the kernel from giving the port to another socket while the relay is stopped.
+    reserved_port: TcpSocket,
     target: String,
     running_tasks: Option<(CancellationToken, JoinSet<()>)>,
 }
@@ -26,13 +27,16 @@ impl TcpProxy {
     async fn for_database(database: &TestDatabase) -> (Self, String) {
         let url = database.url();
         let address = url.split(['@', '/']).nth(3).expect("user@host:port").to_owned();
-        let port = TcpListener::bind("127.0.0.1:0").await.and_then(|it| it.local_addr()).expect("a port").port();
-        let relay_url = url.replace(&address, &format!("127.0.0.1:{port}"));
-        (Self { port, target: address, running_tasks: None }, relay_url)
+        let reserved_port = TcpSocket::new_v4().expect("a socket");
+        reserved_port.set_reuseaddr(true).expect("a supported option");
+        reserved_port.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+        let relay_url = url.replace(&address, &reserved_port.local_addr().expect("the socket is bound").to_string());
+        (Self { reserved_port, target: address, running_tasks: None }, relay_url)
     }
 
     async fn start(&mut self) {
-        let listener = TcpListener::bind(("127.0.0.1", self.port)).await.expect("the port is free");
+        let address = self.reserved_port.local_addr().expect("the socket is bound");
+        let listener = TcpListener::bind(address).await.expect("the port is free");
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
         let target = self.target.clone();
