@@ -86,8 +86,8 @@ impl WireEnvelope {
         self.envelope.to.is_none()
     }
 
-    /// How soon the stanza must be sent. A message with a body must not wait, and one with only a chat state, a receipt
-    /// or a marker may wait longest.
+    /// How soon the stanza must be sent. A message with a body is the most urgent, and one with only a chat state, a
+    /// receipt or a marker may wait longest.
     pub(crate) fn urgency(&self) -> Urgency {
         if !matches!(self.envelope.kind, StanzaType::Message(_)) {
             return Urgency::Routine;

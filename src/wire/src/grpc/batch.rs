@@ -211,7 +211,7 @@ fn to_manager_urgency(frame: &to_manager::Frame) -> Urgency {
     use to_manager::Frame;
     match frame {
         Frame::Accepted(_) => Urgency::Ack,
-        Frame::Deliver(to_manager::Deliver { stanza: Some(stanza), .. }) => stanza.urgency(),
+        Frame::Deliver(to_manager::Deliver { stanza: Some(stanza), .. }) => stanza.urgency().min(Urgency::Delivery),
         Frame::Deliver(_) | Frame::Answered(_) | Frame::Verdict(_) | Frame::Bound(_) => Urgency::Routine,
         _ => Urgency::Immediate,
     }

@@ -12,6 +12,10 @@
 //! - `appends`: the AppendEntries of all Raft groups, over one link
 //! - `attach`, `forward`, `raft`, `cluster`, `administration`: the server and client of each service
 //!
+//! A batch takes one `writev` at its sender, and one `epoll_wait` and one `recv` at its receiver. On each side it
+//! passes one channel and three tasks. The sender's are the link's owner, the HTTP/2 stream and the connection, and the
+//! receiver's are the connection, the pump and the owner. hyper spawns the tasks of connections and streams.
+//!
 //! Unanswered pings detect a dead or frozen peer within 5 seconds. A peer's input is bounded: messages by
 //! [`MESSAGE_BYTES_MAX`], snapshots by [`SNAPSHOT_STATE_BYTES_MAX`](crate::raft::SNAPSHOT_STATE_BYTES_MAX), frames by
 //! the granted credits, and streams, headers and windows by the HTTP/2 settings. A peer that exceeds a limit loses the

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch};
-use crate::pacing::{Pacing, Urgency, WAITING_FRAMES_MAX};
+use crate::pacing::{Pacing, Urgency, WAITING_DELIVERIES_MAX, WAITING_FRAMES_MAX};
 
 /// `None` once the link has ended.
 type SharedSendQueue<S, B> = Arc<Mutex<Option<SendQueue<S, B>>>>;
@@ -29,6 +29,7 @@ pub(super) fn new<S, B: Batch>(from_owner: mpsc::Receiver<S>) -> (SendQueueHandl
         owner_frames: Vec::new(),
         frames: VecDeque::new(),
         urgency: None,
+        delivery_count: 0,
         flush: Flush::Now,
         packs_runs: false,
         credits: 0,
@@ -110,6 +111,8 @@ struct SendQueue<S, B: Batch> {
     frames: VecDeque<B::Frame>,
     /// The highest urgency among the frames.
     urgency: Option<Urgency>,
+    /// How many frames of [`Urgency::Delivery`] have been added since the last batch.
+    delivery_count: u32,
     flush: Flush,
     /// Whether the peer has announced that it understands [runs](super::runs).
     packs_runs: bool,
@@ -161,13 +164,17 @@ impl<S, B: Batch<Frame: From<S>>> SendQueue<S, B> {
         let urgency_before = self.urgency;
         self.credits -= self.owner_frames.len();
         for frame in self.owner_frames.drain(..).map(B::Frame::from) {
-            self.urgency = self.urgency.max(Some(B::urgency(&frame)));
+            let urgency = B::urgency(&frame);
+            if urgency == Urgency::Delivery {
+                self.delivery_count += 1;
+            }
+            self.urgency = self.urgency.max(Some(urgency));
             self.frames.push_back(frame);
         }
         if is_due {
             return;
         }
-        if self.frames.len() >= WAITING_FRAMES_MAX {
+        if self.frames.len() >= WAITING_FRAMES_MAX || self.delivery_count >= WAITING_DELIVERIES_MAX {
             self.flush = Flush::AfterOtherTasks;
         } else if let Some(urgency) = self.urgency
             && self.urgency > urgency_before
@@ -194,9 +201,65 @@ impl<S, B: Batch<Frame: From<S>>> SendQueue<S, B> {
 
     /// Removes one batch of frames. Those that do not fit follow without delay.
     fn take_batch(&mut self) -> B {
-        self.pacing.record_batch(Instant::now());
+        self.pacing.record_deliveries(self.delivery_count, Instant::now());
+        self.delivery_count = 0;
         self.flush = Flush::Now;
         self.urgency = None;
         next_batch(&mut self.frames, std::mem::take(&mut self.ungranted_credits), self.packs_runs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use futures_util::StreamExt;
+    use vesta_telemetry::Trace;
+    use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+
+    use super::*;
+    use crate::attach::ToManager;
+    use crate::proto::ToManagerBatch;
+    use crate::{ShardId, Term};
+
+    fn delivery() -> ToManager {
+        let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
+        stanza.flags.set(Flags::BODY);
+        ToManager::Deliver {
+            shard: ShardId(0),
+            term: Term(1),
+            targets: Vec::new(),
+            stanza: Arc::new(stanza),
+            receipt_number: 0,
+            trace: Trace::NONE,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn dense_deliveries_wait_until_a_batch_is_full_or_due() {
+        let (owner, from_owner) = mpsc::channel(BATCH_FRAMES_MAX);
+        let (queue, mut batches) = new::<ToManager, ToManagerBatch>(from_owner);
+        queue.add_credits(u32::MAX, false);
+        let mut wait_of = async |frames: Vec<ToManager>| {
+            let started = Instant::now();
+            let frame_count = frames.len();
+            for frame in frames {
+                owner.send(frame).await.expect("the queue is open");
+            }
+            let batch = batches.next().await.expect("a batch");
+            assert_eq!(batch.frames.len(), frame_count);
+            started.elapsed()
+        };
+        assert_eq!(wait_of(vec![delivery()]).await, Duration::ZERO, "the link is quiet");
+        for _ in 0..100 {
+            let full_batch = Vec::from_iter((0..WAITING_DELIVERIES_MAX).map(|_| delivery()));
+            assert_eq!(wait_of(full_batch).await, Duration::ZERO);
+        }
+        assert_eq!(wait_of(vec![delivery()]).await, Duration::from_millis(1));
+        assert_eq!(wait_of(vec![delivery(), ToManager::Pong]).await, Duration::ZERO);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        for _ in 0..2 {
+            assert_eq!(wait_of(vec![delivery()]).await, Duration::ZERO, "the deliveries are sparse again");
+        }
     }
 }
