@@ -18,13 +18,12 @@ const BUSY_BATCH_WRITES_MIN: usize = 2;
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
 /// How long deferrable writes (receipts, read markers and senders' copies of messages) wait to share the commit of an
 /// urgent write. They make up five sixths of a conversation's rows.
-const DEFERRAL_MAX: Duration = Duration::from_millis(50);
-/// Writes are deferred for this long after two urgent commits within [`DEFERRAL_MAX`]. If urgent writes are rarer, most
-/// deferrals would end without one.
-const DEFERRAL_PERIOD: Duration = Duration::from_millis(100);
-/// Once this many deferrable writes are waiting, they are committed without waiting for an urgent write. The limit
-/// keeps the batch small enough for a single statement.
-const DEFERRED_WRITES_MAX: usize = 24;
+const DEFERRAL_MAX: Duration = Duration::from_millis(25);
+/// If no urgent write has arrived for this long, deferrable writes are committed without waiting to share a commit with
+/// one.
+const URGENT_WRITE_INTERVAL_MAX: Duration = Duration::from_millis(100);
+/// Once this many deferrable writes are waiting, they are committed without waiting for an urgent write.
+const DEFERRED_WRITES_MAX: usize = 16;
 
 /// The receiving end of a write queue.
 pub(crate) struct Batches {
@@ -35,14 +34,12 @@ pub(crate) struct Batches {
     next_transaction_at: Instant,
     /// Until when deferrable writes wait for an urgent one.
     defers_until: Instant,
-    /// When the last batch with an urgent write began.
-    last_urgent_at: Option<Instant>,
 }
 
 impl Batches {
     pub(crate) fn new(queue: mpsc::Receiver<QueuedWrite>, stop: CancellationToken) -> Self {
         let now = Instant::now();
-        Self { queue, stop, next_transaction_at: now, defers_until: now, last_urgent_at: None }
+        Self { queue, stop, next_transaction_at: now, defers_until: now }
     }
 
     /// The next batch, sorted by shard. `None` once the queue is closed and empty.
@@ -53,19 +50,12 @@ impl Batches {
         }
         self.fill_batch(&mut batch).await;
         if batch.iter().any(|write| !write.is_deferrable) {
-            self.record_urgent_batch(Instant::now());
+            self.defers_until = Instant::now() + URGENT_WRITE_INTERVAL_MAX;
         }
         // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so
         // they cannot deadlock. Sorting cached keys avoids most moves of the writes.
         batch.sort_by_cached_key(|write| write.fence.shard);
         Some(batch)
-    }
-
-    fn record_urgent_batch(&mut self, now: Instant) {
-        if self.last_urgent_at.is_some_and(|last| now - last < DEFERRAL_MAX) {
-            self.defers_until = now + DEFERRAL_PERIOD;
-        }
-        self.last_urgent_at = Some(now);
     }
 
     /// The queued writes, as soon as there is one.
@@ -133,28 +123,5 @@ pub(crate) mod tests {
         assert!(sender.try_send(write_for_shard(2)).is_ok());
         wait_while_deferrable(&mut queue, &mut batch).await;
         assert_eq!((started.elapsed(), batch.len()), (DEFERRAL_MAX, 2));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn writes_are_deferred_only_while_urgent_ones_are_frequent() {
-        let (sender, queue) = mpsc::channel(1);
-        let mut batches = Batches::new(queue, CancellationToken::new());
-        let mut wait_of = async |is_deferrable| {
-            let started = Instant::now();
-            let mut write = write_for_shard(1);
-            write.is_deferrable = is_deferrable;
-            assert!(sender.try_send(write).is_ok());
-            assert!(batches.next().await.is_some());
-            started.elapsed()
-        };
-        let rare = DEFERRAL_MAX * 2;
-        let frequent = DEFERRAL_MAX / 2;
-        for (gap, expected_wait) in [(rare, Duration::ZERO), (frequent, DEFERRAL_MAX), (rare, Duration::ZERO)] {
-            for _ in 0..2 {
-                tokio::time::sleep(gap).await;
-                assert_eq!(wait_of(false).await, Duration::ZERO);
-            }
-            assert_eq!(wait_of(true).await, expected_wait, "urgent writes every {gap:?}");
-        }
     }
 }
