@@ -4,8 +4,10 @@
 //!
 //! A message with a body waits only as a *delivery*: on its last link, to the recipient's manager. That link has the
 //! most batches, because a router feeds it from all its other links. A wait on an earlier link would add as much delay
-//! again, and save less. Deliveries wait only while many of them share batches anyway. Their rate alone would also
-//! delay a fast client that waits for each message before it sends the next, although no other could join.
+//! again, and save less.
+//!
+//! Deliveries wait only while many of them already share batches, which shows that they are concurrent. A high rate of
+//! deliveries does not show that: one fast client may send each message only after the previous one has arrived.
 
 use std::time::Duration;
 
