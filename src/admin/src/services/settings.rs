@@ -63,7 +63,7 @@ impl Admin {
     }
 
     /// Asks all routers to apply the run-time settings now, and waits for at most the time that their polls take.
-    pub(crate) async fn refresh_settings_everywhere(&self) {
+    async fn refresh_settings_everywhere(&self) {
         let refresh = self.query_all_routers::<()>(Request::RefreshSettings);
         // A router that fails, or whose release lacks the request, applies the settings in its next poll.
         if let Ok(Err(error)) = tokio::time::timeout(POLL_INTERVAL, refresh).await {
@@ -99,7 +99,7 @@ impl Admin {
     }
 
     /// Writes or deletes a row of the run-time settings, if the result is a valid configuration, and applies the change
-    /// at this router.
+    /// at all routers.
     pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
         self.put_entries(scope, &[(key, value)]).await
     }
@@ -108,7 +108,11 @@ impl Admin {
     pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
         self.check_entries(&self.load_setting_entries().await?, scope, changes)?;
         self.store.put_settings(scope, changes, now()).await?;
-        self.refresh_settings().await.map_err(Into::into)
+        self.refresh_settings().await?;
+        if !self.router.config.is_single_node() {
+            self.refresh_settings_everywhere().await;
+        }
+        Ok(())
     }
 
     /// Fails unless these changes to the rows `before` give a valid configuration.

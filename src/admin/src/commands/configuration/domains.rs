@@ -116,10 +116,6 @@ async fn add_host(call: Call, NewHost { name, keep_data }: NewHost) -> Result<Sa
         deletion::delete_records(&call, name.as_str()).await?;
     }
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
-    // The next command may add an account, whose shard another router leads.
-    if !call.router.config.is_single_node() {
-        call.refresh_settings_everywhere().await;
-    }
     let host = Host::new(&call, name.to_string(), Source::Database);
     Ok(Saved::new(notice!("domain-added", "Added {name}.", name), host))
 }
