@@ -56,6 +56,8 @@ pub struct AckGuard {
     frame: Option<Arc<PendingFrame>>,
     /// Held only so that the credit is returned when the last clone is dropped.
     credit: Option<Arc<Credit>>,
+    /// The trace of a guard without a frame.
+    unawaited_trace: Option<Arc<Trace>>,
 }
 
 /// The state that all clones of an ack guard share. Dropping it reports the outcome to the frame's origin.
@@ -186,7 +188,7 @@ impl AckGuard {
             error: OnceLock::new(),
             message_end: Mutex::new(None),
         };
-        Self { frame: Some(Arc::new(frame)), credit: None }
+        Self { frame: Some(Arc::new(frame)), credit: None, unawaited_trace: None }
     }
 
     /// The trace context for work that this frame causes.
@@ -196,7 +198,7 @@ impl AckGuard {
                 all.first().map_or(Trace::NONE, AckGuard::trace)
             }
             Some(frame) => frame.span.trace(),
-            None => Trace::NONE,
+            None => self.unawaited_trace.as_deref().copied().unwrap_or(Trace::NONE),
         }
     }
 
@@ -254,7 +256,12 @@ impl AckGuard {
 
     /// A guard that nothing waits for.
     pub fn none() -> Self {
-        Self { frame: None, credit: None }
+        Self::default()
+    }
+
+    /// A guard that nothing waits for, and that only passes a trace on.
+    pub fn for_trace(trace: Trace) -> Self {
+        Self { frame: None, credit: None, unawaited_trace: trace.is_some().then(|| Arc::new(trace)) }
     }
 
     /// Keeps a credit for as long as this guard or a later clone of it exists.

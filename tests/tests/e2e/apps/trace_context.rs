@@ -45,7 +45,7 @@ struct Webhook {
 }
 
 impl Webhook {
-    async fn start() -> Self {
+    async fn start(event: &str) -> Self {
         let (sender, headers) = mpsc::channel(100);
         let receive = async move |headers: HeaderMap| {
             let header = headers.get("traceparent").map(|value| value.to_str().expect("ASCII").to_owned());
@@ -56,7 +56,7 @@ impl Webhook {
         let mut server = JoinSet::new();
         server.spawn(axum::serve(listener, axum::Router::new().fallback(receive)).into_future());
         let setting = format!(
-            "plugins.webhooks = [{{ name = 'app', url = 'http://{address}', events = ['message.direct'], \
+            "plugins.webhooks = [{{ name = 'app', url = 'http://{address}', events = ['{event}'], \
              secret = '{WEBHOOK_SECRET}' }}]"
         );
         Self { setting, headers, _server: server }
@@ -107,7 +107,7 @@ fn assert_continues(header: &str, spans: &[Span], name: &str) {
 #[tokio::test]
 async fn only_an_authenticated_caller_decides_about_sampling() {
     let receiver = Receiver::start().await;
-    let mut webhook = Webhook::start().await;
+    let mut webhook = Webhook::start("message.direct").await;
     let mut server = SingleServer::start_with(&options(receiver.http_address, &webhook.setting)).await;
     let [ann, mut ben] = online_users(&server.endpoints, ["ann", "ben"]).await;
     let token = issue_token(&server.endpoints).await;
@@ -144,7 +144,7 @@ async fn only_an_authenticated_caller_decides_about_sampling() {
 async fn trace_continues_from_every_router_to_webhooks_plugins_and_push() {
     let receiver = Receiver::start().await;
     let providers = Providers::start().await;
-    let mut webhook = Webhook::start().await;
+    let mut webhook = Webhook::start("message.direct").await;
     let listen = free_address(None).to_string();
     let log = providers.directory().join("probe.log");
     let probe = start_python("tests/support/clients/plugins/probe.py", &[&listen], &log).await;
@@ -168,4 +168,25 @@ async fn trace_continues_from_every_router_to_webhooks_plugins_and_push() {
     assert_continues(push["headers"]["traceparent"].as_str().unwrap(), &spans, "push request");
     assert_eq!(probe.read_log().matches(&format!("00-{TRACE_ID:032x}-")).count(), cluster.routers.len());
     assert!(spans.iter().any(|span| span.attributes.get("vesta.outcome").is_some_and(|it| it == "pushed")));
+}
+
+#[tokio::test]
+async fn trace_continues_through_the_stanzas_that_a_command_causes() {
+    let receiver = Receiver::start().await;
+    let mut webhook = Webhook::start("message.offline").await;
+    let server = SingleServer::start_with(&options(receiver.http_address, &webhook.setting)).await;
+    add_users(&server.endpoints, &["ann", "ben"]).await;
+    let room = super::back_end::room();
+    let owner = account_jid("ann");
+    run_ctl(&server.endpoints, &format!("room create {room} --owner {owner} membersonly=1")).await;
+
+    let url = format!("{}/api/v1/rooms/{room}/affiliations/{}", console_url(&server.process), account_jid("ben"));
+    let http = reqwest::Client::builder().no_proxy().build().expect("a client");
+    let request = http.put(url).bearer_auth(issue_token(&server.endpoints).await);
+    let request = request.header("traceparent", trace_parent(TRACE_ID, "01")).json(&json!({ "affiliation": "member" }));
+    assert_eq!(request.send().await.unwrap().status(), 200);
+
+    let header = webhook.next_header().await.expect("a header");
+    let spans = wait_for_spans(&receiver, &["REST call", "shard's command", "webhook request"]).await;
+    assert_continues(&header, &spans, "webhook request");
 }

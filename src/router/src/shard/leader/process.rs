@@ -16,7 +16,7 @@ use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::submission::Step;
 use vesta_engine::{Account, Engine, Session, SessionChange, SessionKey, Slot};
-use vesta_telemetry::{AttributeValue, Span, in_trace};
+use vesta_telemetry::{AttributeValue, Span, Trace, in_trace};
 use vesta_wire::attach::{AnnounceOutcome, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
@@ -28,7 +28,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, MessageType, StanzaError, StanzaType,
 use super::{AccountEvent, ShardLeader, ShardPorts, submissions, writes};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{AckGuard, RoutedStanza, to_administration_error, with_duplicate_flag};
+use crate::routing::{AckGuard, AdminReply, RoutedStanza, to_administration_error, with_duplicate_flag};
 use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{ExpiryAction, FailoverEvent, make_resumable_command};
 use crate::shard::state::{COMMIT_DELAY, Command, Outcome};
@@ -166,17 +166,34 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 in_trace(routed.guard.trace(), process_inbound(leader, account, routed)).await;
             }
         }
-        AccountEvent::Administer { command, reply, .. } => {
-            let explanation = std::sync::OnceLock::new();
-            let outcome = engine.administer_explained(account, command, &ShardPorts::new(leader), &explanation).await;
-            let outcome = outcome.map_err(|error| to_administration_error(error, explanation.into_inner()));
-            // The administrator may have disconnected.
-            let _ = reply.send(outcome);
+        AccountEvent::Administer { command, reply, trace } => {
+            process_command(leader, account, command, reply, trace).await
         }
         AccountEvent::Register { manager, request, stanza } => {
             process_registration(leader, account, &manager, request, &stanza).await;
         }
     }
+}
+
+/// Runs an administrator's command. The stanzas that it causes continue the caller's trace.
+async fn process_command(
+    leader: &Arc<ShardLeader>,
+    account: &mut Account,
+    command: AdminCommand,
+    reply: AdminReply,
+    trace: Trace,
+) {
+    // Their delivery time counts from here, and not from the start of a call that runs many commands.
+    let span = trace.to_parent().map(Span::child_of_remote).unwrap_or_default();
+    let no_ingress = None;
+    let ports = ShardPorts::for_stanza(leader, &AckGuard::for_trace(span.trace()), no_ingress);
+    let explanation = std::sync::OnceLock::new();
+    let engine = leader.router.engine().clone();
+    let outcome = engine.administer_explained(account, command, &ports, &explanation).await;
+    span.end("shard's command", None, &[("vesta.shard", AttributeValue::Number(leader.shard.0.into()))]);
+    let outcome = outcome.map_err(|error| to_administration_error(error, explanation.into_inner()));
+    // The administrator may have disconnected.
+    let _ = reply.send(outcome);
 }
 
 /// Emits the login event and counts the login, unless the session belongs to a probe.
