@@ -68,14 +68,10 @@ impl Case {
     }
 }
 
-/// Nothing listens at the address of `far.example`. The rules are in the file, so that every router has them at once.
+/// Nothing listens at the address of `far.example`.
 fn options() -> Options {
     let mut options = Options::with_overrides(&format!(
-        "federation = {{ starttls = ['{}'], deny = ['denied.example'], routes = {{ 'far.example' = '{}' }} }}
-         plugins.rules = [
-             {{ name = 'spam', action = 'drop', pattern = 'lottery' }},
-             {{ name = 'wall', action = 'reject', recipients = ['boss@{DOMAIN}'] }},
-         ]",
+        "federation = {{ starttls = ['{}'], deny = ['denied.example'], routes = {{ 'far.example' = '{}' }} }}",
         free_address(None),
         free_address(None)
     ));
@@ -89,6 +85,9 @@ async fn plant_causes(endpoints: &Endpoints) -> [User; 3] {
     let block = format!("<block xmlns='urn:xmpp:blocking'><item jid='{}'/></block>", ann.bare_jid);
     foe.send_iq("type='set'", &block).await;
     run_ctl(endpoints, &format!("stanzas trace {}", ann.bare_jid)).await;
+    // These come last, because a rule must apply at every router when its command returns.
+    run_ctl(endpoints, &format!("rule add wall reject --recipients {}", account_jid("boss"))).await;
+    run_ctl(endpoints, "rule add spam drop --pattern lottery").await;
     [ann, bob, foe]
 }
 
@@ -146,6 +145,11 @@ async fn check_cases(endpoints: &Endpoints, routers: &[SocketAddr], read_logs: i
     }
 
     assert!(has(&diagnose(endpoints, "ann", "bob").await["findings"], "cause", "mistyped-recipient"));
+
+    // Scripts rely on the released columns.
+    let listed = run_ctl(endpoints, &format!("stanzas list {}", ann.bare_jid)).await;
+    let columns = Vec::from_iter(listed.lines().next().expect("a row").split('\t'));
+    assert!(matches!(columns[..], [_time, _resource, _direction, stanza] if stanza.starts_with('<')), "{listed}");
 
     // The sender hears nothing of a drop, and no name of a guard.
     ann.send_iq("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;

@@ -109,6 +109,11 @@ impl Field {
         Some(self.schema["x-table"].as_array()?.iter().filter_map(|name| name.as_str()).collect())
     }
 
+    /// Whether the command itself adds the domain to a user's name in this address field.
+    pub fn accepts_user_name(&self) -> bool {
+        self.schema["x-user-name"] == true
+    }
+
     /// Whether the audit log must not hold the field's value.
     pub(crate) fn is_private(&self) -> bool {
         self.format == "password" || self.is_file() || self.schema["x-private"] == true

@@ -188,8 +188,7 @@ fn kind_of_field(command: &registry::Command, field: &registry::Field, id: &str,
     if field.name == "invited" && !text.contains('.') {
         return Kind::Account;
     }
-    // This command completes its addresses itself, as the console needs.
-    if command.name == "message.diagnose" {
+    if field.accepts_user_name() {
         return Kind::Other;
     }
     if DOMAIN_IDS.contains(&id) {

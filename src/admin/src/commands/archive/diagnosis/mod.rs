@@ -36,8 +36,10 @@ pub(super) fn register(registry: &mut Registry) {
 #[derive(Deserialize, JsonSchema)]
 struct Question {
     /// The sender's address.
+    #[schemars(extend("x-user-name" = true))]
     sender: Option<Address>,
     /// The recipient's address, or a room's.
+    #[schemars(extend("x-user-name" = true))]
     recipient: Option<Address>,
     /// About when the message was sent. The search covers one hour before and after. Default: the newest messages.
     time: Option<Time>,
