@@ -151,7 +151,7 @@ postgresql:
   sslmode: verify-full
   # -- Secret with the database's CA in `ca.crt`. Default: the system's CAs.
   caSecret: ""
-  # -- Read connections per router. Each router opens two more for writes.
+  # -- Connections per router, besides two for writes. From 12 threads on, further writers take up to a third of them.
   # @schema {minimum: 1}
   poolSize: 12
   # -- Set `transaction` if the address is that of a connection pooler in transaction mode, such as PgBouncer.

@@ -193,7 +193,8 @@ pub struct Storage {
     pub replica_url: Option<String>,
     /// File that contains the standbys' URL, instead of `replica_url`. Reloaded when it changes.
     pub replica_url_file: Option<PathBuf>,
-    /// PostgreSQL connections per router for reads. Writes use two more.
+    /// PostgreSQL connections per router, besides two for writes. They serve reads, except that from 12 threads on,
+    /// further writers take up to a third of them.
     pub pool_size: u32,
     /// Connections per router to each Citus worker for reads. Writes use one more. With 0, routers connect only to the
     /// coordinator.

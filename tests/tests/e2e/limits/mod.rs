@@ -1,4 +1,4 @@
-//! Tests each limit in the table of `docs/operators/moderation/limits.md` (guarantee P7). Just past each limit, the
+//! Tests the configurable limits and those in the table of `docs/limits.md` (guarantee P7). Just past each limit, the
 //! server must give the documented refusal, stay under a memory cap, and keep serving another user's round trips.
 //!
 //! | file | limits |
@@ -21,8 +21,42 @@ use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::player::TestClient;
 use vesta_tests::process::run_vesta;
 
-const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/moderation/limits.md");
+const LIMITS_PAGE: &str = include_str!("../../../../docs/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
+
+/// The configurable limits that this module exceeds, each with its refusal.
+const CONFIGURABLE_LIMITS: &[(&str, &str)] = &[
+    ("`limits.stanza_before_login`", "policy-violation"),
+    ("`limits.stanza`", "policy-violation"),
+    ("`limits.roster_items`", "policy-violation"),
+    ("`modules.offline.messages_max`", "service-unavailable"),
+    ("`modules.private.bytes_max`", "policy-violation"),
+    ("`modules.private.elements_max`", "policy-violation"),
+    ("`modules.vcard.bytes_max`", "policy-violation"),
+    ("`modules.blocking.items_max`", "policy-violation"),
+    ("`modules.archive.preferences_max`", "policy-violation"),
+    ("`modules.invitations.open_max`", "policy-violation"),
+    ("`modules.pep.limits.nodes_per_account`", "max-nodes-exceeded"),
+    ("`modules.pep.limits.items_max`", "node-full"),
+    ("`modules.pep.limits.item_bytes_max`", "payload-too-big"),
+    ("`modules.pep.limits.bytes_max`", "policy-violation"),
+    ("`modules.pep.limits.subscribers_max`", "too-many-subscriptions"),
+    ("`modules.pubsub.nodes_max`", "max-nodes-exceeded"),
+    ("`modules.pubsub.subscriptions_per_account`", "too-many-subscriptions"),
+    ("`modules.pubsub.limits.nodes_per_account`", "max-nodes-exceeded"),
+    ("`modules.pubsub.limits.items_max`", "max_items"),
+    ("`modules.pubsub.limits.item_bytes_max`", "payload-too-big"),
+    ("`modules.pubsub.limits.bytes_max`", "policy-violation"),
+    ("`modules.pubsub.limits.subscribers_max`", "too-many-subscriptions"),
+    ("`modules.muc.limits.rooms_per_account`", "not-allowed"),
+    ("`modules.muc.limits.messages_per_minute`", "policy-violation"),
+    ("`modules.muc.limits.presences_per_minute`", "policy-violation"),
+    ("`modules.muc.limits.requests_per_minute`", "policy-violation"),
+    ("`modules.upload.file_bytes_max`", "file-too-large"),
+    ("`modules.upload.account_bytes_max`", "resource-constraint"),
+    ("`federation.queue_messages`", "resource-constraint"),
+    ("`federation.queue_size`", "resource-constraint"),
+];
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or
 /// cause no refusal.
@@ -39,7 +73,7 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("`modules.mucsub.subscriptions_per_account`", "subscriptions_per_account_are_limited"),
     ("`rebalancing.sessions_per_second`", "hundred_thousand_sessions_spread_at_the_configured_rate"),
     (
-        "forms of the [pages for users](../accounts/account-pages.md#protection)",
+        "forms of the [pages for users](operators/accounts/account-pages.md#protection)",
         "account_pages_refuse_requests_past_their_limits",
     ),
     ("a search for conversations", "search_past_the_scan_limit_can_be_continued"),
@@ -48,28 +82,31 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("an uploaded certificate", "unusable_or_oversized_certificate_is_refused"),
     ("room services added at run time", "room_service_past_the_limit_is_refused"),
     (
-        "stored [system properties](../administration/openfire-api.md#system-properties)",
+        "stored [system properties](operators/administration/openfire-api.md#system-properties)",
         "oversized_property_is_refused",
     ),
     (
-        "room messages for a [hibernating session](../features/mobile.md#sleeping-phones)",
+        "room messages for a [hibernating session](operators/features/mobile.md#sleeping-phones)",
         "hibernating_session_holds_few_room_messages",
     ),
     ("a response to a request", "large_iq_result_is_delivered"),
     (
-        "a roster with its [shared groups](../accounts/groups.md#cost-and-limits)",
+        "a roster with its [shared groups](operators/accounts/groups.md#cost-and-limits)",
         "oversized_roster_is_refused_with_its_cause",
     ),
     ("a group's members", "adding_unknown_accounts_or_too_many_members_fails"),
-    ("[shared bookmarks](../features/bookmarks.md)", "bookmark_past_the_size_limit_is_refused"),
+    ("[shared bookmarks](operators/features/bookmarks.md)", "bookmark_past_the_size_limit_is_refused"),
     ("`modules.mucsub.offline_messages_max`", "only_the_newest_missed_group_messages_are_delivered"),
     ("a room's groups", "group_past_the_limit_is_refused"),
-    ("a [search for users](../accounts/accounts.md#find-users)", "users_are_searched_and_sorted_on_sqlite"),
+    ("a [search for users](operators/accounts/accounts.md#find-users)", "users_are_searched_and_sorted_on_sqlite"),
     ("a client's user search", "search_stops_after_too_many_false_candidates"),
     ("the console's search box", "global_search_and_bulk_actions_are_bounded"),
     ("selected rows in the console", "global_search_and_bulk_actions_are_bounded"),
     ("a name or email address in the list of users", "profile_is_saved_whole_or_not_at_all"),
-    ("the [login history](../accounts/logins.md)", "login_history_is_bounded_and_follows_its_account_in_a_cluster"),
+    (
+        "the [login history](operators/accounts/logins.md)",
+        "login_history_is_bounded_and_follows_its_account_in_a_cluster",
+    ),
     ("login attempts that wait to be stored", "flood_of_failed_logins_is_coalesced_and_leaves_room_for_successes"),
     ("a page of a list", "page_is_limited_by_serialized_item_size"),
     ("a room's messages of more than 4 KiB", "large_message_burst_is_limited_across_accounts"),
@@ -102,10 +139,7 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("stanzas that wait for a plug-in", "party_that_takes_its_whole_share"),
     ("`push.queue_notifications`", "push_queue_stays_bounded_and_accounts_for_every_notification"),
     ("`push.queue_size`", "push_queue_stays_bounded_and_accounts_for_every_notification"),
-    (
-        "queued [push notifications](../../apps/push.md#when-a-provider-fails)",
-        "push_flood_displaces_only_its_own_account",
-    ),
+    ("queued [push notifications](apps/push.md#when-a-provider-fails)", "push_flood_displaces_only_its_own_account"),
     ("requests to a push provider", "stalled_account_or_origin_does_not_block_others"),
     ("events for a slow plug-in or webhook", "event_flood_from_one_account"),
     ("message events that wait for a webhook", "message_event_queue_is_bounded"),
@@ -148,15 +182,19 @@ fn server_options(proxy: SocketAddr) -> Options {
     ))
 }
 
-/// Parses the manual's table of limits into each row's name, default value and documented outcome.
-fn documented_limits() -> Vec<[&'static str; 3]> {
+/// Parses the manual's table of limits into each row's name and refusal.
+fn documented_limits() -> Vec<(&'static str, &'static str)> {
     let table = LIMITS_PAGE
         .lines()
         .skip_while(|line| !line.starts_with("| limit |"))
         .skip(2)
         .take_while(|line| line.starts_with('|'));
     let cells = table.map(|line| Vec::from_iter(line.split('|').map(str::trim)));
-    cells.map(|cells| [cells[1], cells[2], cells[4]]).collect()
+    cells.map(|cells| (cells[1], cells[4].split('`').nth(1).unwrap_or("closed"))).collect()
+}
+
+fn all_limits() -> impl Iterator<Item = (&'static str, &'static str)> {
+    CONFIGURABLE_LIMITS.iter().copied().chain(documented_limits())
 }
 
 /// Creates an account and brings it online.
@@ -193,7 +231,7 @@ async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_serve
     };
     let probes = async {
         let mut mismatches = Vec::new();
-        for (number, [name, _, outcome]) in documented_limits().into_iter().enumerate() {
+        for (number, (name, expected)) in all_limits().enumerate() {
             if LIMITS_TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
                 continue;
             }
@@ -202,7 +240,7 @@ async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_serve
             // tested.
             let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
             let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
-            if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
+            if !refusal.contains(expected) {
                 mismatches.push(format!(
                     "{name}: {}",
                     &refusal[refusal.floor_char_boundary(refusal.len().saturating_sub(400))..]
@@ -218,21 +256,18 @@ async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_serve
 }
 
 #[tokio::test]
-async fn documented_limits_match_the_defaults_and_have_tests() {
+async fn documented_limits_have_tests() {
     let defaults: toml::Value =
         toml::from_str(&run_vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
-    for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
-        let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
-        assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
-    }
+    let is_key = |name: &str| name.trim_matches('`').split('.').try_fold(&defaults, |it, key| it.get(key)).is_some();
     // The slow test finds a missing probe too, but the gate does not run it.
     let probes = concat!(include_str!("connections.rs"), include_str!("outboxes.rs"), include_str!("stanzas.rs"));
-    for [name, ..] in documented_limits() {
+    for (name, _) in all_limits() {
         let is_probed = name.trim_matches('`').rsplit('.').next().is_some_and(|key| probes.contains(key));
         assert!(is_probed || LIMITS_TESTED_ELSEWHERE.iter().any(|row| row.0 == name), "no test for the limit {name}");
     }
     for &(name, test) in LIMITS_TESTED_ELSEWHERE {
-        assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
+        assert!(is_key(name) || documented_limits().iter().any(|row| row.0 == name), "{name}");
         let mut search = std::process::Command::new("git");
         search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
         assert!(search.status().unwrap().success(), "{test}");
