@@ -7,6 +7,7 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs as provider};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::{
     CertificateError, CipherSuite, ClientConfig, ClientConnection, DigitallySignedStruct, NamedGroup, ProtocolVersion,
     RootCertStore, SignatureScheme,
@@ -58,21 +59,12 @@ pub(crate) fn channel_bindings(connection: &ClientConnection) -> ChannelBindings
 pub(crate) fn client_config(trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
     let mut config = match trust {
         Trust::Custom(config) => ClientConfig::clone(config),
-        Trust::System => config_with_roots(system_roots()?)?,
-        Trust::SystemAnd(extra) => {
-            let mut roots = system_roots()?;
-            add_roots(&mut roots, extra)?;
-            config_with_roots(roots)?
+        Trust::System => config_with_roots(system_roots()?, &[])?,
+        Trust::SystemAnd(listed) => config_with_roots(system_roots()?, listed)?,
+        Trust::Only(listed) => config_with_roots(RootCertStore::empty(), listed)?,
+        Trust::Pinned(fingerprints) => {
+            config_with_verifier(Arc::new(Verifier::new(Acceptance::Pinned(fingerprints.clone()))))?
         }
-        Trust::Only(certificates) => {
-            let mut roots = RootCertStore::empty();
-            add_roots(&mut roots, certificates)?;
-            config_with_roots(roots)?
-        }
-        Trust::Pinned(fingerprints) => config_with_verifier(Arc::new(PinnedVerifier {
-            fingerprints: fingerprints.clone(),
-            algorithms: provider::default_provider().signature_verification_algorithms,
-        }))?,
     };
     config.alpn_protocols = if direct { vec![ALPN.to_vec()] } else { Vec::new() };
     Ok(Arc::new(config))
@@ -90,16 +82,14 @@ fn system_roots() -> Result<RootCertStore, Error> {
     Ok(roots)
 }
 
-fn add_roots(roots: &mut RootCertStore, certificates: &[CertificateDer<'static>]) -> Result<(), Error> {
-    for certificate in certificates {
+/// Trusts the CAs in `roots`, and each `listed` certificate as a CA and as the server's own.
+fn config_with_roots(mut roots: RootCertStore, listed: &[CertificateDer<'static>]) -> Result<ClientConfig, Error> {
+    for certificate in listed {
         roots.add(certificate.clone()).map_err(tls_error)?;
     }
-    Ok(())
-}
-
-fn config_with_roots(roots: RootCertStore) -> Result<ClientConfig, Error> {
-    let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), crypto_provider()).build();
-    config_with_verifier(verifier.map_err(|error| Error::Tls(error.to_string()))?)
+    let chains = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), crypto_provider()).build();
+    let chains = chains.map_err(|error| Error::Tls(error.to_string()))?;
+    config_with_verifier(Arc::new(Verifier::new(Acceptance::Chain { chains, listed: listed.to_vec() })))
 }
 
 fn config_with_verifier(verifier: Arc<dyn ServerCertVerifier>) -> Result<ClientConfig, Error> {
@@ -116,28 +106,72 @@ fn tls_error(error: rustls::Error) -> Error {
     Error::Tls(error.to_string())
 }
 
-/// Verifies certificates by fingerprint only.
+/// Which certificates a [`Verifier`] accepts.
 #[derive(Debug)]
-struct PinnedVerifier {
-    fingerprints: Vec<[u8; 32]>,
+enum Acceptance {
+    /// Those with one of these SHA-256 fingerprints.
+    Pinned(Vec<[u8; 32]>),
+    /// Those with a valid chain, and the `listed` ones.
+    Chain { chains: Arc<WebPkiServerVerifier>, listed: Vec<CertificateDer<'static>> },
+}
+
+#[derive(Debug)]
+struct Verifier {
+    acceptance: Acceptance,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for PinnedVerifier {
+impl Verifier {
+    fn new(acceptance: Acceptance) -> Self {
+        Self { acceptance, algorithms: provider::default_provider().signature_verification_algorithms }
+    }
+}
+
+/// Whether a certificate is in its period of validity, and was refused for being marked as a CA. `openssl req -x509` marks
+/// every certificate so.
+fn is_refused_as_ca(error: &rustls::Error) -> bool {
+    let rustls::Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
+    matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
+}
+
+/// Checks the name of a certificate that the user has listed. One from a plain `openssl req -x509` has no name to check.
+fn verify_name_if_any(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), rustls::Error> {
+    match rustls::client::verify_server_name(&ParsedCertificate::try_from(certificate)?, name) {
+        Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
+            if presented.is_empty() =>
+        {
+            Ok(())
+        }
+        outcome => outcome,
+    }
+}
+
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _server_name: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        _now: UnixTime,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let fingerprint = digest::digest(&digest::SHA256, end_entity);
-        if self.fingerprints.iter().any(|pinned| pinned == fingerprint.as_ref()) {
-            Ok(ServerCertVerified::assertion())
-        } else {
-            Err(CertificateError::ApplicationVerificationFailure.into())
+        match &self.acceptance {
+            Acceptance::Pinned(fingerprints) => {
+                let fingerprint = digest::digest(&digest::SHA256, end_entity);
+                if !fingerprints.iter().any(|pinned| pinned == fingerprint.as_ref()) {
+                    return Err(CertificateError::ApplicationVerificationFailure.into());
+                }
+            }
+            Acceptance::Chain { chains, listed } => {
+                match chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
+                    Err(error) if is_refused_as_ca(&error) && listed.contains(end_entity) => {
+                        verify_name_if_any(end_entity, server_name)?
+                    }
+                    outcome => return outcome,
+                }
+            }
         }
+        Ok(ServerCertVerified::assertion())
     }
 
     // The certificate may be public, so only the signature proves that the server has the private key.

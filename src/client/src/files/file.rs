@@ -104,10 +104,12 @@ pub struct OutgoingFile {
 }
 
 impl OutgoingFile {
-    /// Creates a file of `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
+    /// Creates a file of `size` bytes from a reader. Its media type follows from the name's extension. The
+    /// recipient gets no hash, unless you add one to `info`.
     pub fn new(name: &str, size: u64, reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
+        let media_type = mime_guess::from_path(name).first_raw().map(Into::into);
         Self {
-            info: FileInfo { name: name.into(), size, ..FileInfo::default() },
+            info: FileInfo { name: name.into(), size, media_type, ..FileInfo::default() },
             reader: Box::new(reader),
             sent_bytes: 0,
         }
@@ -150,7 +152,7 @@ impl OutgoingFile {
         Ok(Some(chunk).filter(|it| !it.is_empty()))
     }
 
-    pub(super) async fn write_to(&mut self, stream: &mut (impl AsyncWrite + Unpin), options: &Options) -> Result<()> {
+    pub(crate) async fn write_to(&mut self, stream: &mut (impl AsyncWrite + Unpin), options: &Options) -> Result<()> {
         while let Some(chunk) = self.next_chunk(CHUNK_BYTES, options).await? {
             with_stall_timeout(stream.write_all(&chunk)).await??;
         }
