@@ -86,21 +86,9 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn set_bookmark(&self, bookmark: &Bookmark) -> Result<(), Error> {
-        let conference = bookmark.to_element();
-        let node = self.personal_node(NODE);
-        let id = Some(bookmark.room.as_str());
-        match node.publish_with(id, conference.clone(), &PUBLISH_OPTIONS).await {
-            // The node is configured differently, or the server supports only some of these publish options.
-            Err(Error::Refused(_)) => {
-                let configured = not_found_as_none(node.configure(&PUBLISH_OPTIONS).await)?;
-                let is_node_missing = configured.is_none();
-                if is_node_missing {
-                    node.create(&PUBLISH_OPTIONS).await?;
-                }
-                node.publish_with(id, conference, &[("access_model", "whitelist")]).await.map(drop)
-            }
-            published => published.map(drop),
-        }
+        self.personal_node(NODE)
+            .publish_configured(bookmark.room.as_str(), bookmark.to_element(), &PUBLISH_OPTIONS)
+            .await
     }
 
     /// Removes a bookmark.

@@ -9,8 +9,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::payload::ping::Ping;
-use vesta_xmpp::{Element, Envelope, FullJid, IqType, Jid, StanzaType};
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, FullJid, IqType, Jid, StanzaError, StanzaType, ns};
 
 use crate::config::{Config, Timeouts};
 use crate::connection::{
@@ -19,11 +21,16 @@ use crate::connection::{
 use crate::event::Events;
 use crate::extension::Registry;
 use crate::pending::{IqResponse, PendingRequests};
-use crate::rooms::Rooms;
 use crate::stream::{Established, SessionStart, Stream};
 use crate::stream_management::StreamManagement;
 use crate::tls::TlsInfo;
 use crate::{Error, random, stanza};
+
+/// Servers must accept 10,000 bytes (RFC 6120 §13.12). The rest is a margin, because the size is estimated.
+const STANZA_BYTES_ALWAYS_ACCEPTED: usize = 8_000;
+
+/// How often the client checks that a silent peer of a transfer or call is still online.
+const PEER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A connected client. Clones are handles to the same connection. It lives until [`Client::close`], or until its
 /// [`Events`] are dropped.
@@ -55,6 +62,14 @@ pub struct SessionInfo {
     pub features: Element,
     /// The negotiated TLS parameters; `None` on a plaintext connection.
     pub tls: Option<TlsInfo>,
+}
+
+impl SessionInfo {
+    /// The largest stanza that the server accepts, if it says so (XEP-0478).
+    fn stanza_bytes_max(&self) -> Option<usize> {
+        let limits = self.features.child(ns::STREAM_LIMITS, "limits")?;
+        limits.child(ns::STREAM_LIMITS, "max-bytes")?.text().trim().parse().ok()
+    }
 }
 
 impl Client {
@@ -91,7 +106,7 @@ impl Client {
             stream_management: StreamManagement::new(config.management.clone()),
             pending_requests: PendingRequests::default(),
             presence: None,
-            rooms: Rooms::default(),
+            client_state: ClientState::Active,
             forged_stanza_count: forged_stanza_count.clone(),
             is_first_session: true,
             config,
@@ -140,9 +155,36 @@ impl Client {
     /// sent may be lost with the connection.
     ///
     /// # Errors
-    /// There is currently no session, or the client is closed.
+    /// There is currently no session, the client is closed, or the stanza is larger than the limit that the server has
+    /// announced (XEP-0478).
     pub async fn send(&self, stanza: Envelope) -> Result<(), Error> {
-        self.send_command(Command::Send(stanza::with_origin_id(stanza))).await
+        let stanza = stanza::with_origin_id(stanza);
+        self.check_size(&stanza)?;
+        self.send_command(Command::Send(stanza)).await
+    }
+
+    /// Refuses a stanza for which the server would end the session.
+    fn check_size(&self, stanza: &Envelope) -> Result<(), Error> {
+        if stanza.estimated_size() < STANZA_BYTES_ALWAYS_ACCEPTED {
+            return Ok(());
+        }
+        let Some(limit) = self.session().and_then(|session| session.stanza_bytes_max()) else { return Ok(()) };
+        let mut bytes = Vec::new();
+        stanza.write(&mut bytes, None);
+        if bytes.len() <= limit {
+            return Ok(());
+        }
+        let text = format!("The stanza has {} bytes, and the server accepts {limit}.", bytes.len());
+        Err(StanzaError::new(Condition::PolicyViolation).with_text(text).into())
+    }
+
+    /// Tells the server whether a user is looking at the client (XEP-0352), also on later connections. While the client is
+    /// inactive, the server may delay or drop presence and chat states. Does nothing if the server lacks the feature.
+    ///
+    /// # Errors
+    /// As [`Client::send`].
+    pub async fn set_active(&self, is_active: bool) -> Result<(), Error> {
+        self.send_command(Command::SetState(if is_active { ClientState::Active } else { ClientState::Inactive })).await
     }
 
     /// Sends a chat message with a random id.
@@ -183,6 +225,7 @@ impl Client {
         if iq.id.is_none() {
             iq.id = Some(random::id().into());
         }
+        self.check_size(&iq)?;
         let (reply, answer) = oneshot::channel();
         let exchange = async {
             self.send_command(Command::Request(Request { iq, results_max, reply })).await?;
@@ -232,6 +275,23 @@ impl Client {
     /// As [`Client::request`].
     pub async fn ping(&self, to: Option<Jid>) -> Result<(), Error> {
         self.get(to, &Ping.to_element()).await.map(drop)
+    }
+
+    /// Returns once a device has gone offline, which a peer that waits for it is not told unless it is a contact.
+    pub(crate) async fn wait_until_gone(&self, device: &Jid) {
+        let is_absent = |outcome: Result<_, Error>| {
+            use Condition::{RecipientUnavailable, RemoteServerNotFound, ServiceUnavailable};
+            matches!(outcome, Err(Error::Refused(error)) if matches!(error.condition, RecipientUnavailable | RemoteServerNotFound | ServiceUnavailable))
+        };
+        loop {
+            tokio::time::sleep(PEER_CHECK_INTERVAL).await;
+            // A device may lack one of the two features, and then answers as its server would for a missing one.
+            if is_absent(self.ping(Some(device.clone())).await)
+                && is_absent(self.info(device.clone(), None).await.map(drop))
+            {
+                return;
+            }
+        }
     }
 
     /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement,

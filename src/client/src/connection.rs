@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid};
@@ -15,8 +16,9 @@ use vesta_xmpp::{Envelope, FullJid};
 use crate::client::SessionInfo;
 use crate::config::{Config, Endpoint};
 use crate::event::Event;
+use crate::incoming::redirection;
 use crate::pending::{PendingRequests, ResponseSender};
-use crate::rooms::Rooms;
+use crate::rooms::Reply;
 use crate::session::{ConnectionEnd, Session};
 use crate::stream::{SessionStart, Stream};
 use crate::stream_management::{Input, StreamManagement};
@@ -30,6 +32,12 @@ pub(crate) enum Command {
     Request(Request),
     /// Join a room.
     Join(JoinRequest),
+    /// Take this occupant JID in a joined room.
+    ChangeNick(FullJid, Reply),
+    /// Fetch the live roster.
+    LoadContacts(Reply),
+    /// Tell the server whether the client is active.
+    SetState(ClientState),
 }
 
 /// A request to join a room.
@@ -39,7 +47,7 @@ pub(crate) struct JoinRequest {
     /// The join element to send to the room.
     pub join: Join,
     /// Completed when the join succeeds or is refused.
-    pub reply: oneshot::Sender<Result<(), Error>>,
+    pub reply: Reply,
 }
 
 /// An IQ that expects a response.
@@ -78,8 +86,8 @@ pub(crate) struct Connection {
     pub pending_requests: PendingRequests,
     /// The last available presence that was broadcast. A new session broadcasts it again.
     pub presence: Option<Box<Envelope>>,
-    /// The joined rooms.
-    pub rooms: Rooms,
+    /// The state that each stream indicates (XEP-0352).
+    pub client_state: ClientState,
     /// The number of messages dropped as forgeries.
     pub forged_stanza_count: Arc<AtomicU64>,
     /// Whether this is the client's first session.
@@ -144,7 +152,7 @@ impl Connection {
             let config = self.config.clone();
             let unresponsive = unresponsive.clone();
             let resumption = self.stream_management.resumption();
-            let location = self.stream_management.location().map(str::to_owned);
+            let location = redirection(&error).or(self.stream_management.location()).map(str::to_owned);
             let connecting = async move {
                 sleep(pause).await;
                 Box::pin(Stream::resume(&config, resumption, location.as_deref(), unresponsive)).await

@@ -146,8 +146,8 @@ impl Client {
     /// As [`Client::get`].
     pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
         let query = Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node);
-        let answer = self.get_required_payload(Some(entity.into()), &query).await?;
-        Ok(Items::parse(&without_invalid_addresses(answer))?.items)
+        let parse = |page| Ok(Items::parse(&without_invalid_addresses(page))?.items);
+        self.get_all_pages(Some(entity.into()), query, parse, |item: &Item| (item.jid.clone(), item.node.clone())).await
     }
 
     /// Finds the entities that support `feature`, among the account's server and its services.

@@ -151,6 +151,16 @@ impl Events {
     pub async fn discard(mut self) {
         while self.next().await.is_some() {}
     }
+
+    /// Like [`Events::discard`], but returns the reason why the client has ended.
+    pub async fn until_ended(mut self) -> Error {
+        while let Some(event) = self.next().await {
+            if let Event::Ended { reason, .. } = event {
+                return reason;
+            }
+        }
+        Error::Closed
+    }
 }
 
 impl futures_util::Stream for Events {

@@ -36,7 +36,7 @@ use futures_util::StreamExt;
 use tokio::sync::{Notify, mpsc};
 use vesta_xmpp::payload::PayloadError;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 
 use crate::{Client, Error, IqRequest};
 
@@ -66,11 +66,22 @@ pub trait Payload: Sized + Send + 'static {
     fn to_element(&self) -> Element;
 }
 
-type Observer = dyn Fn(&Envelope, bool) + Send + Sync;
+/// What the client knows about a stanza beyond its content.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Origin {
+    /// Whether it is the echo of a stanza that this client sent.
+    pub(crate) is_own: bool,
+    /// Whether a room got it after the client had first joined, whatever its `<delay/>` says.
+    pub(crate) is_after_join: bool,
+    /// The account behind the sender's occupant JID, if its room reveals it.
+    pub(crate) real_sender: Option<BareJid>,
+}
+
+type Observer = dyn Fn(&Envelope, &Origin) + Send + Sync;
 
 #[derive(Clone)]
 enum Callback {
-    /// Receives each message and presence, and whether it is the echo of a stanza that this client sent.
+    /// Receives each message and presence.
     Observe(Arc<Observer>),
     /// Returns the number of unread items in a subscription.
     CountUnread(Arc<dyn Fn() -> usize + Send + Sync>),
@@ -85,6 +96,9 @@ pub(crate) struct Registry {
     /// Notified when a full subscription has been read or dropped.
     pub(crate) subscription_drained: Notify,
     pub(crate) discovery: Mutex<crate::disco::State>,
+    pub(crate) rooms: Mutex<crate::rooms::Rooms>,
+    /// `None` until the application asks for the live roster.
+    pub(crate) contacts: Mutex<Option<crate::contacts::LiveRoster>>,
 }
 
 #[derive(Default)]
@@ -116,12 +130,12 @@ impl Registry {
         Registration { registry: self.clone(), callback_id: id }
     }
 
-    /// Shows a message or presence to all observers. `is_own` says that it is the echo of one that this client sent.
-    pub(crate) fn notify_observers(&self, stanza: &Envelope, is_own: bool) {
+    /// Shows a message or presence to all observers.
+    pub(crate) fn notify_observers(&self, stanza: &Envelope, origin: &Origin) {
         let Some(callbacks) = self.callbacks() else { return };
         for (_, callback) in callbacks.iter() {
             if let Callback::Observe(observe) = callback {
-                observe(stanza, is_own);
+                observe(stanza, origin);
             }
         }
     }
@@ -154,6 +168,10 @@ impl Registry {
         // As in `Registration::drop`, the callbacks are dropped only after the lock is released.
         let ended = std::mem::replace(&mut *lock(&self.state), State { has_ended: true, ..State::default() });
         drop(ended);
+        if let Some(roster) = lock(&self.contacts).as_mut() {
+            roster.end_subscriptions();
+        }
+        *lock(&self.rooms) = Default::default();
     }
 }
 
@@ -188,7 +206,8 @@ pub struct Subscription<T> {
     items: mpsc::Receiver<T>,
     missed_count: Arc<AtomicU64>,
     registry: Arc<Registry>,
-    _registrations: Vec<Registration>,
+    /// Dropping them removes the subscription's callbacks.
+    registrations: Vec<Registration>,
 }
 
 /// The sending end of a [`Subscription`].
@@ -197,7 +216,18 @@ pub(crate) struct SubscriptionSender<T> {
     missed_count: Arc<AtomicU64>,
 }
 
+impl<T> Clone for SubscriptionSender<T> {
+    fn clone(&self) -> Self {
+        Self { items: self.items.clone(), missed_count: self.missed_count.clone() }
+    }
+}
+
 impl<T> SubscriptionSender<T> {
+    /// Whether the subscription has been dropped.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.items.is_closed()
+    }
+
     pub(crate) fn push(&self, item: T) {
         if self.items.try_send(item).is_err() {
             self.missed_count.fetch_add(1, Ordering::Relaxed);
@@ -213,35 +243,40 @@ impl<T: Send + 'static> Subscription<T> {
         intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         let observe_without_flag = observe.map(|observe| {
-            move |stanza: &Envelope, _is_own: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)
+            move |stanza: &Envelope, _origin: &Origin, subscription: &SubscriptionSender<T>| {
+                observe(stanza, subscription)
+            }
         });
-        Self::with_echo_flag(client, observe_without_flag, intercept)
+        Self::with_origin(client, observe_without_flag, intercept)
     }
 
-    /// As [`Subscription::new`], but `observe` also learns whether a stanza is the echo of one that this client sent.
-    pub(crate) fn with_echo_flag(
+    /// As [`Subscription::new`], but `observe` also learns each stanza's origin.
+    pub(crate) fn with_origin(
         client: &Client,
-        observe: Option<impl Fn(&Envelope, bool, &SubscriptionSender<T>) + Send + Sync + 'static>,
+        observe: Option<impl Fn(&Envelope, &Origin, &SubscriptionSender<T>) + Send + Sync + 'static>,
         intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
+        let (sender, mut subscription) = Self::channel(client);
+        let observer_sender = sender.clone();
+        let observe = observe.map(|observe| {
+            Callback::Observe(Arc::new(move |stanza, origin| observe(stanza, origin, &observer_sender)))
+        });
+        let intercept =
+            intercept.map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &sender))));
+        let callbacks = observe.into_iter().chain(intercept);
+        subscription.registrations.extend(callbacks.map(|callback| client.registry.add(callback)));
+        subscription
+    }
+
+    /// Creates a subscription that the caller feeds.
+    pub(crate) fn channel(client: &Client) -> (SubscriptionSender<T>, Self) {
         // The channel has spare capacity, because one stanza can yield several items.
         let (sender, items) = mpsc::channel(2 * UNREAD_WHILE_AWAITING_IQ_MAX);
         let missed_count = Arc::<AtomicU64>::default();
-        let observer_sender = SubscriptionSender { items: sender.clone(), missed_count: missed_count.clone() };
-        let interceptor_sender = SubscriptionSender { items: sender.clone(), missed_count: missed_count.clone() };
-        let observe = observe.map(|observe| {
-            Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &observer_sender)))
-        });
-        let intercept = intercept
-            .map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &interceptor_sender))));
+        let feeder = SubscriptionSender { items: sender.clone(), missed_count: missed_count.clone() };
         let unread = Callback::CountUnread(Arc::new(move || sender.max_capacity() - sender.capacity()));
-        let callbacks = observe.into_iter().chain(intercept).chain([unread]);
-        Self {
-            items,
-            missed_count,
-            registry: client.registry.clone(),
-            _registrations: callbacks.map(|it| client.registry.add(it)).collect(),
-        }
+        let registrations = vec![client.registry.add(unread)];
+        (feeder, Self { items, missed_count, registry: client.registry.clone(), registrations })
     }
 
     pub(crate) fn with_observer(

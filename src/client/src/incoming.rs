@@ -1,9 +1,13 @@
 //! Keeps one bad item from failing more than itself. Strangers choose what a server forwards, and other servers accept
 //! more than this library does.
 
+use vesta_xmpp::negotiation::initiating::Failure;
 use vesta_xmpp::scan::{Item, ScanError, Scanned};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
+
+use crate::Error;
 
 /// What the server has sent next.
 pub(crate) enum Incoming {
@@ -73,4 +77,25 @@ pub(crate) fn without_invalid_addresses(mut list: Element) -> Element {
         invalid.is_none()
     });
     list
+}
+
+/// Reads a `<stream:error/>`. The text of `see-other-host` is the host, for which [`StreamError`] has no field.
+pub(crate) fn read_stream_error(element: &Element) -> StreamError {
+    let error = StreamError::from_element(element);
+    match element.child(ns::STREAM_ERRORS, "see-other-host") {
+        Some(host) => error.with_text(host.text().trim()),
+        None => error,
+    }
+}
+
+/// The host to which an error of [`read_stream_error`] sends the client (RFC 6120 §4.9.3.19).
+pub(crate) fn redirection(error: &Error) -> Option<&str> {
+    match error {
+        Error::Stream(error) | Error::Negotiation(Failure::Stream(error))
+            if error.condition == StreamCondition::SeeOtherHost =>
+        {
+            error.text.as_deref()
+        }
+        _ => None,
+    }
 }

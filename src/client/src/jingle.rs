@@ -104,19 +104,26 @@ impl Session {
         self.client.set(Some(self.peer.clone()), &self.action_element(action, children)).await.map(drop)
     }
 
-    /// Waits for the peer's next action. Cancel safe.
+    /// Waits for the peer's next action. A peer that goes offline counts as terminating the session. Cancel safe.
     pub(crate) async fn next_action(&mut self) -> Result<Element, Error> {
-        let jingle = self.actions.next().await.ok_or(Error::Closed)?;
+        let jingle = tokio::select! {
+            biased;
+            action = self.actions.next() => action.ok_or(Error::Closed)?,
+            () = Box::pin(self.client.wait_until_gone(&self.peer)) => self.terminate_action("gone"),
+        };
         if action_of(&jingle) == "session-terminate" {
             self.drop_reason = None;
         }
         Ok(jingle)
     }
 
-    fn terminate_iq(&self, reason: &str) -> Envelope {
+    fn terminate_action(&self, reason: &str) -> Element {
         let reason_element = Element::new(JINGLE_NS, "reason").with_child(Element::new(JINGLE_NS, reason));
-        let jingle = self.action_element("session-terminate", [reason_element]);
-        Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
+        self.action_element("session-terminate", [reason_element])
+    }
+
+    fn terminate_iq(&self, reason: &str) -> Envelope {
+        Envelope::iq(IqType::Set, &random::id(), Some(&self.terminate_action(reason))).with_to(self.peer.clone())
     }
 
     /// Sends `session-terminate` unless the session has already ended. Does not wait for the peer's response.

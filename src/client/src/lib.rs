@@ -33,6 +33,8 @@
 //! - [`Room`], [`MucEvent`]: rooms (XEP-0045)
 //! - [`Archive`], [`History`]: message archives (XEP-0313)
 //! - [`message`]: chat states, markers, corrections, replies, reactions and retractions
+//! - [`contacts`]: a live roster with presence, and a policy for contact requests
+//! - `omemo`: end-to-end encryption (feature `omemo`)
 //! - [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`]:
 //!   one typed API each
 //! - `files`: HTTP upload, Jingle file transfer and stream initiation (feature `files`)
@@ -45,6 +47,8 @@
 //!
 //! The features `websocket` and `bosh` add `Config::with_url` and `Config::with_web_discovery`, and `proxy` adds
 //! `Config::with_proxy`. `full` enables all features.
+//!
+//! The `tracing` target `vesta_client::xml` logs each stream's XML at the level `TRACE`, without credentials.
 //!
 //! # Delivery guarantees
 //!
@@ -87,6 +91,7 @@ mod compat;
 pub mod component;
 mod config;
 mod connection;
+pub mod contacts;
 pub mod disco;
 mod discovery;
 mod error;
@@ -99,12 +104,14 @@ mod jingle;
 pub mod login;
 mod login_cache;
 pub mod message;
+mod paging;
 mod pending;
 mod presence;
 pub mod profile;
 pub mod pubsub;
 pub mod push;
 mod random;
+mod recent;
 mod rooms;
 mod roster;
 pub mod search;
@@ -114,6 +121,7 @@ mod stream;
 mod stream_management;
 mod tls;
 mod transport;
+mod xml_log;
 
 #[cfg(test)]
 mod tests;
@@ -134,7 +142,7 @@ pub use login_cache::LoginCache;
 pub use pending::PENDING_MAX;
 pub use pending::PENDING_REQUESTS_MAX;
 pub use presence::Presence;
-pub use rooms::{Departure, LeaveReason, MucEvent, Occupant, Room, RoomEvent};
+pub use rooms::{Departure, Invitation, InvitationEvent, LeaveReason, MucEvent, Occupant, Room, RoomEvent};
 pub use stream::{Established, Stream, Transport};
 pub use tls::TlsInfo;
 

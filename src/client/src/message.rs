@@ -14,17 +14,20 @@
 //! # Ok(()) }
 //! ```
 
+use std::sync::Mutex;
+
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
-use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{Subscription, SubscriptionSender, parse_message_with_namespace};
+use crate::extension::{Origin, Subscription, SubscriptionSender, lock};
+use crate::recent::RecentKeys;
 use crate::{Client, IqRequest, random, stanza};
 
-const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
-const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
+pub(crate) const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
+pub(crate) const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// The namespace of the element that marks a message as a bot's automatic reply.
-const AUTOMATIC_REPLY_NAMESPACE: &str = "urn:vesta:automatic";
+pub(crate) const AUTOMATIC_REPLY_NAMESPACE: &str = "urn:vesta:automatic";
 const OOB_NAMESPACE: &str = "jabber:x:oob";
 
 /// The disco features of the message extensions in this module, for [`Client::advertise`].
@@ -60,6 +63,8 @@ const CHAT_STATE_NAMES: [(ChatState, &str); 5] = [
 pub struct Message {
     /// The sender.
     pub from: Jid,
+    /// The account behind an occupant's nickname, if the room reveals it. Only subscriptions set it.
+    pub real_sender: Option<BareJid>,
     /// The message's `type` attribute.
     pub kind: MessageType,
     /// The id that the sender gave the message. Corrections refer to this id.
@@ -190,6 +195,7 @@ impl Message {
             if kind == MessageType::Groupchat { stanza::archive_id(stanza, &from.to_bare()) } else { id.clone() };
         Some(Self {
             reference,
+            real_sender: None,
             body,
             subject: element.child(ns::CLIENT, "subject").map(Element::text),
             thread: element.child(ns::CLIENT, "thread").map(Element::text),
@@ -207,6 +213,11 @@ impl Message {
             id,
             retracts,
         })
+    }
+
+    /// The sender's nickname, for a message in a room.
+    pub fn nick(&self) -> Option<&str> {
+        if self.kind == MessageType::Groupchat { self.from.resource() } else { None }
     }
 
     /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to
@@ -253,29 +264,48 @@ fn is_room_history(stanza: &Envelope) -> bool {
 }
 
 impl Client {
-    /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of
-    /// this client's own messages, and [automatic replies](Message::automatic_reply). Offline and other delayed
-    /// messages count as new.
+    /// Subscribes to the messages that a bot should act on, each once: all of [`Client::messages`] except a room's
+    /// earlier history, echoes of this client's own messages, and [automatic replies](Message::automatic_reply). Offline
+    /// messages count as new, and so do those that a room got while the client was rejoining it.
     pub fn new_messages(&self) -> Subscription<Message> {
-        let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
-            let is_new = !is_own
-                && !is_room_history(stanza)
-                && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none();
-            if is_new && let Some(message) = Message::parse(stanza) {
-                subscriber.push(message);
+        self.unseen_messages(|message| !message.is_automatic)
+    }
+
+    /// The messages from others that `filter` selects, each once and without a room's earlier history.
+    pub(crate) fn unseen_messages(&self, filter: fn(&Message) -> bool) -> Subscription<Message> {
+        let delivered = Mutex::new(RecentKeys::default());
+        self.select_messages(move |message, origin| {
+            let is_history = !origin.is_after_join && is_room_history(&message.stanza);
+            if origin.is_own || is_history || !filter(message) {
+                return false;
             }
-        };
-        let no_interceptor = None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>;
-        Subscription::with_echo_flag(self, Some(observe), no_interceptor)
+            // A server delivers a message again if the lost session has not acknowledged it, and a sender may resend one.
+            let id = stanza::origin_id(&message.stanza).or_else(|| own_archive_id(&message.stanza));
+            id.is_none_or(|id| lock(&delivered).insert((message.from.bare_str(), message.nick(), id, &message.body)))
+        })
     }
 
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should
     /// use [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
-        Subscription::with_observer(self, |stanza, subscriber| {
-            if let Some(message) = Message::parse(stanza) {
-                subscriber.push(message);
-            }
-        })
+        self.select_messages(|_, _| true)
     }
+
+    fn select_messages(
+        &self,
+        filter: impl Fn(&Message, &Origin) -> bool + Send + Sync + 'static,
+    ) -> Subscription<Message> {
+        let observe = move |stanza: &Envelope, origin: &Origin, subscriber: &SubscriptionSender<Message>| {
+            if let Some(message) = Message::parse(stanza).filter(|message| filter(message, origin)) {
+                subscriber.push(Message { real_sender: origin.real_sender.clone(), ..message });
+            }
+        };
+        let no_interceptor = None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>;
+        Subscription::with_origin(self, Some(observe), no_interceptor)
+    }
+}
+
+/// A message's id in its recipient's archive.
+fn own_archive_id(stanza: &Envelope) -> Option<String> {
+    stanza::archive_id(stanza, &stanza.to.as_ref()?.to_bare())
 }

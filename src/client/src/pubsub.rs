@@ -1,16 +1,10 @@
 //! Publish-subscribe (XEP-0060) and personal eventing (XEP-0163).
 
-use std::collections::HashSet;
-
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::payload::rsm;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, ns};
 
-use crate::extension::{Subscription, parse_message_with_namespace};
+use crate::extension::{Subscription, not_found_as_none, parse_message_with_namespace};
 use crate::{Client, Error};
-
-/// Reading a node fails beyond this many items, so that a service cannot exhaust the client's memory.
-const FETCHED_ITEMS_MAX: usize = 1_000_000;
 
 /// An item of a node.
 #[derive(Clone, Debug, PartialEq)]
@@ -197,31 +191,35 @@ impl Node {
         Ok(assigned_id.or(id).unwrap_or_default().into())
     }
 
+    /// Publishes an item to a node with these options, and first reconfigures or creates the node if that is needed.
+    /// `access_model` must be among them.
+    pub(crate) async fn publish_configured(
+        &self,
+        id: &str,
+        payload: Element,
+        options: &[(&str, &str)],
+    ) -> Result<(), Error> {
+        match self.publish_with(Some(id), payload.clone(), options).await {
+            // The node is configured differently, or the server supports only some of these publish options.
+            Err(Error::Refused(_)) => {
+                let is_node_missing = not_found_as_none(self.configure(options).await)?.is_none();
+                if is_node_missing {
+                    self.create(options).await?;
+                }
+                let access = Vec::from_iter(options.iter().copied().filter(|(name, _)| *name == "access_model"));
+                self.publish_with(Some(id), payload, &access).await.map(drop)
+            }
+            published => published.map(drop),
+        }
+    }
+
     /// Fetches the items that `selection` names, in as many pages as the service makes of them (XEP-0060 §6.5.4).
     async fn fetch_items(&self, selection: Element) -> Result<Vec<Item>, Error> {
-        let mut items = Vec::new();
-        let mut known_ids = HashSet::new();
-        let mut page_request = None;
-        loop {
-            let request = Element::new(ns::PUBSUB, "pubsub").with_child(selection.clone()).with_children(page_request);
-            let Some(answer) = self.client.get(self.service.clone(), &request).await? else { return Ok(items) };
-            let count_before = items.len();
-            for item in answer.child(ns::PUBSUB, "items").into_iter().flat_map(Element::children).map(parse_item) {
-                if item.id.is_empty() || known_ids.insert(item.id.clone()) {
-                    items.push(item);
-                }
-            }
-            let page = answer.child(ns::RSM, "set").map(rsm::Page::parse).transpose()?.unwrap_or_default();
-            let has_all = page.count.is_some_and(|count| items.len() >= count as usize);
-            let last = match page.last {
-                Some(last) if !has_all => last,
-                _ => return Ok(items),
-            };
-            if items.len() == count_before || items.len() > FETCHED_ITEMS_MAX {
-                return Err(Error::Malformed("the service's pages of items do not end".into()));
-            }
-            page_request = Some(rsm::Request { max: None, position: rsm::Position::After(last) }.to_element());
-        }
+        let query = Element::new(ns::PUBSUB, "pubsub").with_child(selection);
+        let parse = |page: Element| {
+            Ok(page.child(ns::PUBSUB, "items").into_iter().flat_map(Element::children).map(parse_item).collect())
+        };
+        self.client.get_all_pages(self.service.clone(), query, parse, |item: &Item| item.id.clone()).await
     }
 
     /// Fetches all items, or only the `newest` ones.

@@ -13,6 +13,8 @@
 //! # Ok(()) }
 //! ```
 
+use std::collections::VecDeque;
+
 use bytes::{Buf, Bytes, BytesMut};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
@@ -27,12 +29,15 @@ use vesta_xmpp::{Element, Envelope, FullJid, ns};
 
 use crate::config::{Config, Endpoint, Security};
 use crate::discovery::{self, ascii_domain};
-use crate::incoming::Incoming;
+use crate::incoming::{Incoming, read_stream_error, redirection};
 use crate::tls::{self, TlsInfo};
-use crate::{Error, random};
+use crate::{Error, random, xml_log};
 
 /// The initial size of the read buffer, which grows while an item is incomplete.
 const READ_BUFFER_BYTES: usize = 4096;
+
+/// How often one attempt to connect follows `see-other-host`.
+const REDIRECTIONS_MAX: usize = 5;
 
 /// A byte stream that can carry an XML stream.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -138,16 +143,27 @@ impl Stream {
         resumption: Option<Resumption>,
     ) -> Result<(Self, SessionStart), Error> {
         let mut last_error = Error::NoEndpoint;
-        for endpoint in &endpoints {
+        let mut endpoints = VecDeque::from(endpoints);
+        let mut redirections = 0;
+        while let Some(endpoint) = endpoints.pop_front() {
             let attempt = async {
-                let mut stream = Self::dial_endpoint(config, endpoint).await?;
+                let mut stream = Self::dial_endpoint(config, &endpoint).await?;
                 let start = stream.negotiate_with_timeout(config, resumption.clone()).await?;
                 Ok((stream, start))
             };
-            match attempt.await {
+            last_error = match attempt.await {
                 Ok(connected) => return Ok(connected),
                 Err(error) if !Error::is_transient(&error) => return Err(error),
-                Err(error) => last_error = error,
+                Err(error) => error,
+            };
+            // The other host needs a certificate for the account's domain too, so a forged redirection gains nothing.
+            if let Some(other) =
+                redirection(&last_error).and_then(|host| discovery::parse_location(host, endpoint.security))
+                && redirections < REDIRECTIONS_MAX
+                && !config.known.transport.uses_web_transport()
+            {
+                redirections += 1;
+                endpoints.push_front(other);
             }
         }
         Err(last_error)
@@ -273,7 +289,12 @@ impl Stream {
             event = if has_just_started_tls {
                 Event::TlsEstablished(self.channel_bindings.clone())
             } else {
-                Event::Item(self.next().await?)
+                match self.next().await? {
+                    Item::Element(error) if error.child(ns::STREAM_ERRORS, "see-other-host").is_some() => {
+                        return Err(Failure::Stream(read_stream_error(&error)).into());
+                    }
+                    item => Event::Item(item),
+                }
             };
         }
     }
@@ -350,6 +371,7 @@ impl Stream {
     /// # Errors
     /// The connection broke.
     pub async fn send_raw(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        xml_log::sent(bytes);
         self.transport.write_all(bytes).await?;
         Ok(self.transport.flush().await?)
     }
@@ -454,7 +476,7 @@ impl Input {
         let item = self.scanner.next(&mut rest)?;
         let read = self.buffer.len() - rest.len();
         self.buffer.advance(read);
-        Ok(item.map(Incoming::from))
+        Ok(item.map(Incoming::from).inspect(xml_log::received))
     }
 
     async fn next(&mut self, transport: &mut (impl AsyncRead + Unpin)) -> Result<Incoming, Error> {
@@ -507,6 +529,7 @@ const BUFFER_BYTES_MAX: usize = 256 * 1024;
 impl Writer {
     /// Appends bytes to the output buffer.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
+        xml_log::sent(bytes);
         self.buffer.extend_from_slice(bytes);
         self.is_flushed = false;
     }

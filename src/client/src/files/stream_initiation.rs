@@ -66,8 +66,12 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
     let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, wants_proxies).await?;
     let can_use_socks5 = !own_hosts.hosts.is_empty();
     let si = build_offer(&sid, &file.info, usable_methods(can_use_socks5));
-    let answer =
-        client.request(Envelope::iq(IqType::Set, &random::id(), Some(&si)).with_to(to.clone()), OFFER_TIMEOUT).await?;
+    let offer = Envelope::iq(IqType::Set, &random::id(), Some(&si)).with_to(to.clone());
+    let answer = tokio::select! {
+        biased;
+        answer = client.request(offer, OFFER_TIMEOUT) => answer?,
+        () = client.wait_until_gone(&to) => return Err(TransferError::Ended("gone".into())),
+    };
     let has_chosen_socks5 = answer
         .payload_element()
         .map_err(Error::from)?

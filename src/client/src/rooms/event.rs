@@ -22,9 +22,9 @@ pub enum MucEvent {
     /// The client has rejoined, but could not fetch all missed messages from the archive.
     #[non_exhaustive]
     CatchUpFailed {
-        /// The archive id of the last known message.
+        /// The archive id of the last known message. Empty if there is none.
         since: String,
-        /// The error that the room returned.
+        /// Why the messages could not be fetched.
         error: StanzaError,
     },
     /// A groupchat message, including history and the echo of our own. A bot that answered all of them would answer
@@ -66,7 +66,7 @@ pub enum MucEvent {
     },
     /// The client is no longer in the room, or could not rejoin.
     Left(LeaveReason),
-    /// The session was lost, and the client is rejoining the room.
+    /// The client has lost its session or its place in the room, and is rejoining.
     Rejoining,
 }
 

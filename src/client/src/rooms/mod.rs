@@ -1,13 +1,18 @@
 //! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`MucEvent`]s arrive in
 //! order with all other events.
 //!
-//! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the
-//! client rejoins with the same nickname and fetches the missed messages from the room's archive, so the application
-//! sees no gaps or duplicates.
+//! The client stays in a room until the application leaves it, or the room refuses the account on purpose. After a lost
+//! session or a restart of the room's service, it rejoins with the same nickname and fetches the missed messages from
+//! the room's archive. The application sees each message once, or is told of the gap.
 
 mod administration;
-mod catch_up;
 mod event;
+mod invitations;
+mod occupancy;
+mod output;
+#[cfg(test)]
+mod tests;
+mod timeline;
 mod tracking;
 
 use vesta_xmpp::payload::data_form::{Form, FormKind};
@@ -15,15 +20,19 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::muc::admin;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::owner::{self, Destroy};
-use vesta_xmpp::payload::muc::user::{Invitation, User};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use crate::connection::{Command, JoinRequest};
+use crate::extension::lock;
+use crate::stanza::Show;
 use crate::{Archive, Client, Error, stanza};
 
 pub use event::{LeaveReason, MucEvent};
-pub(crate) use tracking::{AddressedEvent, Rooms};
+pub use invitations::{Invitation, InvitationEvent};
+pub(crate) use occupancy::{Policy as RoomPolicy, Reply};
+pub(crate) use output::Output;
+pub(crate) use tracking::Rooms;
 
 /// An event in a joined room, with unparsed stanzas. Adding a variant would break the public API, so new programs
 /// should use [`MucEvent`].
@@ -38,9 +47,9 @@ pub enum RoomEvent {
     },
     /// The client has rejoined, but could not fetch all missed messages from the archive.
     Missed {
-        /// The archive id of the last known message.
+        /// The archive id of the last known message. Empty if there is none.
         since: String,
-        /// The error that the room returned.
+        /// Why the messages could not be fetched.
         error: StanzaError,
     },
     /// A groupchat message, including the echo of our own.
@@ -77,7 +86,7 @@ pub enum RoomEvent {
     },
     /// The client is no longer in the room, or could not rejoin.
     Left(Departure),
-    /// The session was lost, and the client is rejoining the room.
+    /// The client has lost its session or its place in the room, and is rejoining.
     Lost,
 }
 
@@ -183,16 +192,44 @@ impl Room {
         self.client.send(message).await
     }
 
-    /// Sends a mediated invitation (XEP-0045 §7.8.2). The room adds its password to the invitation.
+    /// The client's nickname. `None` while it is not in the room.
+    pub fn nick(&self) -> Option<String> {
+        lock(&self.client.registry.rooms).nick(&self.jid)
+    }
+
+    /// The occupants, including the client, in the order of their nicknames. Empty while the client is not in the room.
+    pub fn occupants(&self) -> Vec<Occupant> {
+        lock(&self.client.registry.rooms).occupants(&self.jid)
+    }
+
+    /// Sets whether the client rejoins after a kick, as it does after a restart of the room. Default: no.
+    pub fn set_rejoin_after_kick(&self, rejoins: bool) {
+        lock(&self.client.registry.rooms).set_rejoins_after_kick(&self.jid, rejoins);
+    }
+
+    /// Changes the client's nickname, also for later rejoins.
+    ///
+    /// # Errors
+    /// The room refuses ([`Error::Refused`]), for example with `conflict`, or the client is not in it
+    /// ([`Error::NotConnected`]). Otherwise as [`Client::request`].
+    pub async fn change_nick(&self, nick: &str) -> Result<(), Error> {
+        let address = self.jid.with_resource(nick)?;
+        if self.nick().as_deref() == Some(address.resource()) {
+            return Ok(());
+        }
+        let (reply, changed) = tokio::sync::oneshot::channel();
+        self.client.send_command(Command::ChangeNick(address, reply)).await?;
+        let outcome = tokio::time::timeout(self.client.timeouts().request, changed).await;
+        outcome.map_err(|_| Error::TimedOut("changing the nickname"))?.map_err(|_| Error::NotConnected)?
+    }
+
+    /// Sets the client's presence in this room, also for later rejoins.
     ///
     /// # Errors
     /// As [`Client::send`].
-    pub async fn invite(&self, invitee: impl Into<Jid>, reason: Option<&str>) -> Result<(), Error> {
-        let reason = reason.map(str::to_owned);
-        let invitation = Invitation { to: Some(invitee.into()), reason, ..Invitation::default() };
-        let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_to(self.jid.clone());
-        message.append(&User { invitations: vec![invitation], ..User::default() }.to_element());
-        self.client.send(message).await
+    pub async fn set_presence(&self, show: Option<Show>, status: Option<&str>) -> Result<(), Error> {
+        let priority = 0;
+        self.client.send(stanza::available(show, status, priority).with_to(self.jid.clone())).await
     }
 
     /// Changes an occupant's role. [`Role::None`] kicks the occupant.

@@ -1,61 +1,99 @@
 //! Dispatches incoming stanzas to events, automatic replies and waiting requests.
 
+use tokio::time::Instant;
 use vesta_xmpp::payload::roster::Roster;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Envelope, IqType, StanzaError, StanzaType, ns};
 
 use super::Session;
 use crate::Error;
+use crate::contacts::LiveRoster;
 use crate::event::{Event, IqRequest};
-use crate::extension::lock;
-use crate::rooms::AddressedEvent;
+use crate::extension::{Origin, lock};
+use crate::rooms::{Output, Rooms};
 
 impl Session<'_> {
     /// Reports a stanza as an event, answers it, or passes it to the request that awaits it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
-        if !matches!(stanza.kind, StanzaType::Iq(_)) {
-            let is_own =
-                |from: &Jid| from.as_str() == self.own_jid.as_str() || self.connection.rooms.is_own_occupant_jid(from);
-            self.connection.registry.notify_observers(&stanza, stanza.from.as_ref().is_some_and(is_own));
-        }
         match stanza.kind {
-            StanzaType::Message(_) => self.on_message(stanza),
+            StanzaType::Message(_) => self.dispatch_message(stanza),
             StanzaType::Presence(_) => self.on_presence(stanza),
             StanzaType::Iq(IqType::Result | IqType::Error) => self.on_iq_response(stanza),
             StanzaType::Iq(IqType::Get | IqType::Set) => self.on_iq_request(stanza),
         }
     }
 
-    /// Reports a presence. If it completes a rejoin, this also starts the room's catch-up.
-    fn on_presence(&mut self, presence: Envelope) -> Result<(), Error> {
-        let Some((room, event)) = self.connection.rooms.on_presence(&presence) else {
-            self.emit(Event::Presence(presence));
+    /// Subscriptions see a room's message only when the room reports it, which is once and in order.
+    fn dispatch_message(&mut self, message: Envelope) -> Result<(), Error> {
+        let is_rooms = self.update_rooms(|rooms, now| rooms.on_message(&message, now))?;
+        if is_rooms {
             return Ok(());
-        };
-        self.emit(Event::Room { room: room.clone(), event });
-        self.query_missed_messages(&room)
-    }
-
-    /// Passes a response to the room's catch-up that awaits it, or else to the waiting caller.
-    fn on_iq_response(&mut self, response: Envelope) -> Result<(), Error> {
-        let Some((room, events)) = self.connection.rooms.on_archive_response(&response) else {
-            self.connection.pending_requests.resolve(response, &self.own_jid);
-            return Ok(());
-        };
-        self.emit_room_events(events);
-        self.query_missed_messages(&room)
-    }
-
-    /// Requests the next page of the room's archive, if the room is catching up and no query is outstanding.
-    fn query_missed_messages(&mut self, room: &BareJid) -> Result<(), Error> {
-        let Some(query) = self.connection.rooms.next_archive_query(room) else { return Ok(()) };
-        self.send(query)
-    }
-
-    pub(super) fn emit_room_events(&mut self, events: impl IntoIterator<Item = AddressedEvent>) {
-        for (room, event) in events {
-            self.emit(Event::Room { room, event });
         }
+        self.notify_observers(&message);
+        self.on_message(message)
+    }
+
+    fn notify_observers(&self, stanza: &Envelope) {
+        let mut origin = Origin::default();
+        if let Some(from) = &stanza.from {
+            let rooms = lock(&self.connection.registry.rooms);
+            origin.is_own = from.as_str() == self.own_jid.as_str() || rooms.is_own_occupant_jid(from);
+            origin.real_sender = rooms.real_sender(from);
+        }
+        self.connection.registry.notify_observers(stanza, &origin);
+    }
+
+    fn on_presence(&mut self, presence: Envelope) -> Result<(), Error> {
+        let is_rooms = self.update_rooms(|rooms, now| rooms.on_presence(&presence, now))?;
+        self.notify_observers(&presence);
+        if !is_rooms {
+            self.update_contacts(|roster| roster.on_presence(&presence))?;
+            self.emit(Event::Presence(presence));
+        }
+        Ok(())
+    }
+
+    /// Passes a response to the room, the live roster or the caller that awaits it.
+    fn on_iq_response(&mut self, response: Envelope) -> Result<(), Error> {
+        let is_rooms = self.update_rooms(|rooms, now| rooms.on_response(&response, now))?;
+        let is_taken = is_rooms || self.update_contacts(|roster| roster.on_response(&response))? == Some(true);
+        if !is_taken {
+            self.connection.pending_requests.resolve(response, &self.own_jid);
+        }
+        Ok(())
+    }
+
+    /// Runs one step of the rooms, and carries out its outputs.
+    pub(super) fn update_rooms<T>(&mut self, step: impl FnOnce(&mut Rooms, Instant) -> T) -> Result<T, Error> {
+        let mut rooms = lock(&self.connection.registry.rooms);
+        let result = step(&mut rooms, Instant::now());
+        let outputs = rooms.take_outputs();
+        self.room_deadline = rooms.deadline();
+        drop(rooms);
+        for (room, output) in outputs {
+            match output {
+                Output::Send(stanza) => self.send(stanza)?,
+                Output::Event(event) => self.emit(Event::Room { room, event }),
+                Output::Message(message) => {
+                    self.connection.registry.notify_observers(&message.stanza, &message.origin);
+                    self.emit(Event::Room { room, event: message.into_event() });
+                }
+            }
+        }
+        Ok(result)
+    }
+
+    /// Runs one step of the live roster, if there is one, and sends its stanzas.
+    pub(super) fn update_contacts<T>(&mut self, step: impl FnOnce(&mut LiveRoster) -> T) -> Result<Option<T>, Error> {
+        let mut contacts = lock(&self.connection.registry.contacts);
+        let Some(roster) = contacts.as_mut() else { return Ok(None) };
+        let result = step(roster);
+        let stanzas = roster.take_outgoing();
+        drop(contacts);
+        for stanza in stanzas {
+            self.send(stanza)?;
+        }
+        Ok(Some(result))
     }
 
     pub(super) fn emit(&mut self, event: Event) {
@@ -113,6 +151,7 @@ impl Session<'_> {
             return self.refuse(push, &StanzaError::new(Condition::BadRequest));
         };
         let item = roster.items.remove(0);
+        self.update_contacts(|roster| roster.on_push(item.clone()))?;
         self.emit(Event::RosterPush { version: roster.version, item });
         self.send(push.result(None))
     }

@@ -1,20 +1,18 @@
 //! Handles incoming messages, including those that carry carbons, receipts or archive results.
 
+use tokio::time::Instant;
 use vesta_xmpp::payload::archive::ArchiveResult;
 use vesta_xmpp::payload::carbon::Carbon;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::Session;
 use crate::event::Event;
+use crate::extension::lock;
 use crate::{Error, stanza};
 
 impl Session<'_> {
     /// Reports a message, or the carbon, receipt or archive result that it carries.
     pub(super) fn on_message(&mut self, message: Envelope) -> Result<(), Error> {
-        if let Some(events) = self.connection.rooms.on_message(&message) {
-            self.emit_room_events(events);
-            return Ok(());
-        }
         let is_error = message.kind == StanzaType::Message(MessageType::Error);
         // A message without a relevant extension element is reported unchanged. So is an error, whose children only
         // echo the sent message.
@@ -48,9 +46,8 @@ impl Session<'_> {
 
     /// Gives the result to a room's catch-up, or else to a caller's query. Returns whether one of them has taken it.
     fn collect_archive_result(&mut self, from: Option<&Jid>, result: ArchiveResult) -> bool {
-        if self.connection.rooms.collect_archive_result(from, &result) {
-            return true;
-        }
+        let unclaimed = lock(&self.connection.registry.rooms).collect_archive_result(from, result, Instant::now());
+        let Some(result) = unclaimed else { return true };
         self.connection.pending_requests.collect_archive_result(from, result, &self.own_jid)
     }
 

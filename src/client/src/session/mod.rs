@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
+use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stream_management::ServerElement;
@@ -14,11 +15,13 @@ use vesta_xmpp::{Element, Envelope, FullJid, IqType, PresenceType, StanzaType, S
 
 use crate::client::SessionInfo;
 use crate::config::Keepalive;
-use crate::connection::{Command, Connection, QUEUED_EVENTS_MAX, Request};
+use crate::connection::{Command, Connection, JoinRequest, QUEUED_EVENTS_MAX, Request};
+use crate::contacts::LiveRoster;
 use crate::event::Event;
 use crate::extension::{UNREAD_ITEMS_MAX, UNREAD_WHILE_AWAITING_IQ_MAX};
-use crate::incoming::{Consequence, Incoming};
+use crate::incoming::{Consequence, Incoming, read_stream_error};
 use crate::pending::PendingRequests;
+use crate::rooms::{RoomPolicy, Rooms};
 use crate::stream::{Reader, SessionStart, Stream, Writer};
 use crate::stream_management::{Input, Output};
 use crate::tls::TlsInfo;
@@ -51,6 +54,10 @@ pub(crate) struct Session<'a> {
     writer: Writer,
     tls: Option<TlsInfo>,
     liveness: Liveness,
+    /// When the rooms' timer is due.
+    room_deadline: Option<Instant>,
+    /// Whether the client has stopped reading since the rooms' timer last ran, so that responses may be waiting.
+    has_paused_reading: bool,
     /// Whether the server has sent its closing stream tag, rather than only closing the connection.
     has_server_closed_stream: bool,
 }
@@ -75,6 +82,8 @@ impl<'a> Session<'a> {
             writer,
             tls,
             liveness: Liveness::default(),
+            room_deadline: None,
+            has_paused_reading: false,
             has_server_closed_stream: false,
         }
     }
@@ -110,7 +119,8 @@ impl<'a> Session<'a> {
                 };
                 self.publish_session_info(previous_features.unwrap_or(features));
                 self.emit(Event::Resumed);
-                self.step_stream_management(Input::Resumed(handled_count))
+                self.step_stream_management(Input::Resumed(handled_count))?;
+                self.update_rooms(Rooms::postpone)?;
             }
             SessionStart::Bound(established, refusal) => {
                 // Discard the previous session's outstanding requests and unsent responses.
@@ -122,8 +132,22 @@ impl<'a> Session<'a> {
                 }
                 let offers_stream_management = established.offers_stream_management();
                 self.publish_session_info(established.features);
-                self.step_stream_management(Input::Bound { offers_stream_management })
+                self.step_stream_management(Input::Bound { offers_stream_management })?;
             }
+        }
+        // Each stream begins in the active state (XEP-0352 §4).
+        if self.connection.client_state == ClientState::Inactive {
+            self.send_client_state();
+        }
+        Ok(())
+    }
+
+    /// Tells the server whether the client is active, if the server supports that.
+    fn send_client_state(&mut self) {
+        let session = self.connection.session.borrow();
+        if session.as_ref().is_some_and(|it| it.features.child(ns::CLIENT_STATE, "csi").is_some()) {
+            let name = if self.connection.client_state == ClientState::Active { "active" } else { "inactive" };
+            self.writer.push(&Element::new(ns::CLIENT_STATE, name).to_bytes(ns::CLIENT));
         }
     }
 
@@ -135,6 +159,7 @@ impl<'a> Session<'a> {
     /// Waits for the next event and handles it.
     async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<Next, Error> {
         let may_read = self.may_read();
+        self.has_paused_reading |= !may_read;
         let has_capacity = self.writer.has_capacity() && self.connection.stream_management.has_capacity();
         let has_undelivered = !self.connection.buffered_events.is_empty();
         // Before the session waits, stream management requests an ack for the stanzas that were sent.
@@ -156,6 +181,7 @@ impl<'a> Session<'a> {
             Some(answer) = self.connection.answers_rx.recv(), if has_capacity => self.send(*answer)?,
             () = Connection::wait_for_event_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
             () = self.connection.registry.subscription_drained.notified(), if !may_read => {}
+            () = wait_until(self.room_deadline), if may_read => self.run_room_timer()?,
             () = next_tick(ticks) => {
                 // If this process was paused, both a tick and data from the server may be ready. Read first, or the
                 // server would seem silent.
@@ -168,6 +194,13 @@ impl<'a> Session<'a> {
             () = self.connection.closing.cancelled() => return Ok(Next::Close),
         }
         Ok(Next::Continue)
+    }
+
+    fn run_room_timer(&mut self) -> Result<(), Error> {
+        if std::mem::take(&mut self.has_paused_reading) {
+            self.update_rooms(Rooms::postpone)?;
+        }
+        self.update_rooms(Rooms::on_timer)
     }
 
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
@@ -186,12 +219,21 @@ impl<'a> Session<'a> {
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
         match command {
             Command::Send(mut stanza) => {
-                self.prepare_outgoing_presence(&mut stanza);
+                if matches!(stanza.kind, StanzaType::Presence(_)) {
+                    self.prepare_outgoing_presence(&mut stanza)?;
+                }
                 self.send(stanza)
             }
-            Command::Join(request) => {
-                let presence = self.connection.rooms.join(request);
-                self.send(presence)
+            Command::Join(JoinRequest { address, join, reply }) => {
+                let policy = RoomPolicy::from_config(&self.connection.config);
+                self.update_rooms(|rooms, now| rooms.join(address, join, reply, policy, now))
+            }
+            Command::ChangeNick(address, reply) => self.update_rooms(|rooms, _| rooms.change_nick(address, reply)),
+            Command::LoadContacts(reply) => self.update_contacts(|roster| roster.load(reply)).map(drop),
+            Command::SetState(state) => {
+                self.connection.client_state = state;
+                self.send_client_state();
+                Ok(())
             }
             // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
@@ -203,20 +245,16 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Remembers a broadcast presence for the next session, and readdresses a presence that leaves a room. Other
-    /// stanzas are not affected.
-    fn prepare_outgoing_presence(&mut self, stanza: &mut Envelope) {
-        match (stanza.kind, &stanza.to) {
+    /// Remembers a broadcast presence for the next session, and shows any presence to the rooms.
+    fn prepare_outgoing_presence(&mut self, presence: &mut Envelope) -> Result<(), Error> {
+        match (presence.kind, &presence.to) {
             (StanzaType::Presence(PresenceType::Available), None) => {
-                self.connection.presence = Some(Box::new(stanza.clone()));
+                self.connection.presence = Some(Box::new(presence.clone()));
             }
             (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
-            // XEP-0045 §7.14: the presence that leaves a room goes to the occupant's address.
-            (StanzaType::Presence(PresenceType::Unavailable), Some(to)) => {
-                stanza.to = self.connection.rooms.own_occupant_jid(to).or(stanza.to.take());
-            }
             _ => {}
         }
+        self.update_rooms(|rooms, _| rooms.on_outgoing_presence(presence))
     }
 
     /// Sends a stanza. Every stanza must pass through here, or the stream management counts would be wrong.
@@ -254,14 +292,14 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Broadcasts the lost session's presence, rejoins its rooms, and sends the messages in `resent` again.
+    /// Restores the lost session's roster, presence and rooms, and sends the messages in `resent` again.
     fn restore_lost_session(&mut self, resent: Vec<Envelope>) -> Result<(), Error> {
+        self.update_contacts(LiveRoster::on_new_session)?;
         if let Some(presence) = self.connection.presence.clone() {
             self.send(*presence)?;
         }
-        let (events, join_presences) = self.connection.rooms.rejoin_all();
-        self.emit_room_events(events);
-        for stanza in join_presences.into_iter().chain(resent) {
+        self.update_rooms(Rooms::on_new_session)?;
+        for stanza in resent {
             self.send(stanza)?;
         }
         Ok(())
@@ -292,10 +330,10 @@ impl<'a> Session<'a> {
             }
             Item::Rejected(rejected) => {
                 self.step_stream_management(Input::StanzaReceived)?;
-                tracing::debug!(error = ?rejected.error, "ignoring a malformed stanza");
+                tracing::warn!(reason = %rejected.error, "skipping a stanza");
             }
             Item::Element(element) if element.is(ns::STREAM, "error") => {
-                return Err(StreamError::from_element(&element).into());
+                return Err(read_stream_error(&element).into());
             }
             Item::Element(element) => match ServerElement::read(&element) {
                 Ok(Some(notice)) => self.step_stream_management(Input::ServerNotice(notice))?,
@@ -409,6 +447,14 @@ fn keepalive_interval(keepalive: Keepalive) -> Option<Interval> {
     let mut ticks = interval_at(Instant::now() + period, period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     Some(ticks)
+}
+
+/// Waits for the deadline, or forever if there is none.
+async fn wait_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
 }
 
 /// Waits for the next keepalive tick, or forever if keepalives are off.

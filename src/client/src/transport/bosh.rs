@@ -54,7 +54,7 @@ pub(super) async fn connect(
     let (connection, tls) = network.connect_http(&url).await?;
     let (pipe, task_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
     let mut task = JoinSet::new();
-    let target = BoshEndpoint { network, url, response_bytes_max: 8 * config.stanza_bytes_max };
+    let target = BoshEndpoint { network, url, response_bytes_max: super::container_bytes_max(config.stanza_bytes_max) };
     // Request ids must stay below 2^53.
     let session =
         Session { domain: config.account.domain().into(), sid: None, rid: random::next_u64() >> 16, is_ending: false };

@@ -17,6 +17,13 @@ use tokio::net::TcpStream;
 
 use crate::{Config, Error};
 
+/// The largest WebSocket message or BOSH response. A larger one ends the connection, so the limit is far above that for a
+/// stanza, which is only skipped.
+#[cfg(any(feature = "websocket", feature = "bosh"))]
+fn container_bytes_max(stanza_bytes_max: usize) -> usize {
+    stanza_bytes_max.saturating_mul(8).max(32 * 1024 * 1024)
+}
+
 /// The transport settings that optional Cargo features add to the configuration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
@@ -56,6 +63,12 @@ impl Connector {
             #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
             tls_settings: (config.known.clone(), config.trust.clone(), config.require_tls),
         }
+    }
+
+    #[cfg(feature = "omemo")]
+    pub(crate) fn requires_tls(&self) -> bool {
+        let (_cache, _trust, requires_tls) = &self.tls_settings;
+        *requires_tls
     }
 
     pub(crate) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, Error> {

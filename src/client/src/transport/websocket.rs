@@ -28,9 +28,10 @@ pub(crate) struct WebSocket {
 pub(crate) async fn connect(
     url: &str,
     transport: Box<dyn Transport>,
-    message_bytes_max: usize,
+    stanza_bytes_max: usize,
 ) -> Result<WebSocket, tungstenite::Error> {
     let request = ClientRequestBuilder::new(url.parse()?).with_sub_protocol(framing::SUBPROTOCOL);
+    let message_bytes_max = super::container_bytes_max(stanza_bytes_max);
     let config =
         WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).max_message_size(Some(message_bytes_max));
     let (inner, _) = tokio_tungstenite::client_async_with_config(request, transport, Some(config)).await?;

@@ -1,9 +1,12 @@
-//! Ad-hoc commands (XEP-0050), and filling in data forms (XEP-0004).
+//! Running and serving ad-hoc commands (XEP-0050), and filling in data forms (XEP-0004).
+
+mod serving;
 
 pub use vesta_xmpp::payload::command::{Action, Command, Status};
 pub use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 use vesta_xmpp::{Element, Jid, ns};
 
+pub use self::serving::{Completion, Execution, ServedCommand};
 use crate::disco::Item;
 use crate::{Client, Error};
 
