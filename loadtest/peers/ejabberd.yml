@@ -29,9 +29,7 @@ listen:
       /ws: ejabberd_http_ws
 
 auth_password_format: scram
-disable_sasl_mechanisms:
-  - "digest-md5"
-  - "X-OAUTH2"
+disable_sasl_mechanisms: [@disabled_mechanisms@]
 registration_timeout: infinity
 max_fsm_queue: 100000
 

@@ -31,3 +31,4 @@ storage_archive_item_limit = 10000000
 VirtualHost "localhost"
 
 Component "rooms.localhost" "muc"
+	modules_enabled = { @room_modules@ }

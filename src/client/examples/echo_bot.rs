@@ -1,6 +1,6 @@
 //! Replies to each chat message: `echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE`.
 
-use vesta_client::{Client, ClientEvent, Config, Security, Trust};
+use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -12,20 +12,17 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_server(host, port.parse()?, Security::StartTls)
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
-    let (client, mut events) = Client::connect(config).await?;
+    let (client, events) = Client::connect(config).await?;
+    let ended = tokio::spawn(events.until_ended());
+    let mut messages = client.new_messages();
     client.set_available().await?;
-    while let Some(event) = events.recv().await {
-        match event {
-            ClientEvent::Message(message) => {
-                let Some(body) = &message.body else { continue };
-                // Sending fails while the client has no session, so the error must not end the bot.
-                if let Err(error) = client.send(message.automatic_reply(body)).await {
-                    eprintln!("cannot answer {}: {error}", message.from);
-                }
-            }
-            ClientEvent::Ended { reason, .. } => return Err(reason.into()),
-            _ => {}
+    while let Some(message) = messages.next().await {
+        let Some(body) = &message.body else { continue };
+        println!("{}: {body:?}", message.from);
+        // Sending fails while the client has no session, so the error must not end the bot.
+        if let Err(error) = client.send(message.automatic_reply(body)).await {
+            eprintln!("cannot answer {}: {error}", message.from);
         }
     }
-    Err("the client has ended".into())
+    Err(ended.await?.into())
 }

@@ -1,4 +1,4 @@
-//! Joins a room, and reacts to "!ping": `room_bot ROOM`.
+//! Stays in a room, prints its messages, and reacts to "!ping": `room_bot ROOM [NICK]`.
 
 mod common;
 
@@ -10,20 +10,37 @@ use vesta_client::{Client, ClientEvent, MucEvent};
 async fn main() -> common::Result<()> {
     let (client, mut events) = Client::connect(common::config()?).await?;
     let mut messages = client.new_messages();
-    let room = client.join(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
-    // If the join creates the room, the room stays locked until its owner submits a configuration.
-    let unlock = async {
+    let address = BareJid::parse(&common::argument(1, "ROOM")?)?;
+    let nick = std::env::args().nth(2).unwrap_or("Bot".into());
+    let room = client.join(&address, &nick, Join::default()).await?;
+    room.set_rejoin_after_kick(true);
+    let watch = async {
         while let Some(event) = events.recv().await {
-            if let ClientEvent::Room { event: MucEvent::Joined { is_new: true, .. }, .. } = event {
-                room.set_options(&[]).await?;
+            match event {
+                // If the join creates the room, the room stays locked until its owner submits a configuration.
+                ClientEvent::Room { event: MucEvent::Joined { is_new: true, .. }, .. } => {
+                    if let Err(error) = room.set_options(&[]).await {
+                        eprintln!("cannot unlock the room: {error}");
+                    }
+                }
+                ClientEvent::Room { event: MucEvent::CatchUpFailed { error, .. }, .. } => {
+                    eprintln!("messages may be missing: {error}");
+                }
+                ClientEvent::Room { event: MucEvent::Left(reason), .. } => {
+                    return Err(format!("no longer in the room: {reason:?}").into());
+                }
+                ClientEvent::Ended { reason, .. } => return Err(reason.into()),
+                _ => {}
             }
         }
         common::Result::Ok(())
     };
     let answer = async {
         while let Some(message) = messages.next().await {
+            let Some(body) = &message.body else { continue };
+            println!("{}: {body:?}", message.from);
             // Sending fails while the client has no session, so the error must not end the bot.
-            if message.body.as_deref() == Some("!ping")
+            if body == "!ping"
                 && let Err(error) = client.send(message.automatic_reply("pong")).await
             {
                 eprintln!("cannot answer {}: {error}", message.from);
@@ -31,5 +48,5 @@ async fn main() -> common::Result<()> {
         }
         Ok(())
     };
-    tokio::try_join!(unlock, answer).map(drop)
+    tokio::try_join!(watch, answer).map(drop)
 }

@@ -58,3 +58,16 @@ async fn invalid_address_does_not_fail_its_list() {
     let (items, ()) = tokio::join!(client.items(account, None), answer(&mut server, &items_xml));
     assert_eq!(items.expect("a response").len(), 1);
 }
+
+#[tokio::test]
+async fn stanza_above_the_announced_limit_is_refused_and_not_sent() {
+    let limit = Element::new(ns::STREAM_LIMITS, "max-bytes").with_text("10000");
+    let features =
+        Element::new(ns::STREAM, "features").with_child(Element::new(ns::STREAM_LIMITS, "limits").with_child(limit));
+    let (client, _events, mut server) = ScriptedServer::with_features(config(), features).await;
+    let to = Jid::parse(STRANGER).expect("a JID");
+    let outcome = client.chat(to.clone(), &"x".repeat(10_000)).await;
+    assert!(matches!(outcome, Err(Error::Refused(error)) if error.condition == Condition::PolicyViolation));
+    client.chat(to, "short").await.expect("a session");
+    assert!(server.read_until("</message>").await.contains("short"));
+}

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use rcgen::{BasicConstraints, CertificateParams, IsCa};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use vesta_xmpp::negotiation::initiating::Failure;
+use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, Mechanism, SaslCondition};
 
 use super::server::{Identity, LoginServer, config};
@@ -96,6 +98,29 @@ async fn certificate_for_another_domain_or_from_another_ca_is_rejected() {
     assert!(matches!(error, Error::Connect { .. }), "{error}");
 }
 
+/// `openssl req -x509` marks a certificate as a CA, and by default gives it no alternative name.
+#[tokio::test]
+async fn listed_certificate_is_trusted_although_it_is_marked_as_a_ca() {
+    let marked_as_ca = |names: &[&str], last_year| {
+        let mut parameters =
+            CertificateParams::new(Vec::from_iter(names.iter().map(|it| it.to_string()))).expect("names");
+        parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        parameters.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        Identity::self_signed(&parameters)
+    };
+    for (identity, is_trusted) in [
+        (marked_as_ca(&[], 4000), true),
+        (marked_as_ca(&["capulet.example"], 4000), true),
+        (marked_as_ca(&["montague.example"], 4000), false),
+        (marked_as_ca(&["capulet.example"], 2000), false),
+    ] {
+        let config = config_trusting(&identity);
+        assert_eq!(log_in(login_server(identity), config, true).await.is_ok(), is_trusted);
+    }
+    let config = config_trusting(&marked_as_ca(&[], 4000));
+    assert!(log_in(login_server(marked_as_ca(&[], 4000)), config, true).await.is_err());
+}
+
 #[tokio::test]
 async fn only_the_pinned_certificate_is_trusted() {
     let identity = Identity::new("anything.example");
@@ -177,4 +202,35 @@ async fn client_reconnects_after_connection_loss() {
     let Some(Event::NewSession { jid, .. }) = events.next().await else { panic!("no second connection") };
     assert_eq!((client.jid(), &first), (Some(jid.clone()), &jid));
     client.close().await;
+}
+
+#[tokio::test]
+async fn see_other_host_is_followed_before_and_after_the_login() {
+    let mut listeners = Vec::new();
+    for _ in 0..3 {
+        listeners.push(TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+    }
+    let addresses = Vec::from_iter(listeners.iter().map(|it| it.local_addr().expect("an address")));
+    let reconnect = Some(Backoff { first: Duration::from_millis(1), ..Backoff::default() });
+    let config = Config { require_tls: false, reconnect, ..config() };
+    let config = config.with_server("127.0.0.1", addresses[0].port(), Security::StartTls);
+    let redirection = |to: usize| {
+        let condition = format!("<see-other-host xmlns='{}'>{}</see-other-host>", ns::STREAM_ERRORS, addresses[to]);
+        format!("<stream:error>{condition}</stream:error></stream:stream>")
+    };
+    let serve = async {
+        let server = LoginServer { identity: None, injected_plaintext: "", features: "" };
+        let (mut first, _) = listeners[0].accept().await.expect("a connection");
+        let header = format!("<stream:stream xmlns='jabber:client' xmlns:stream='{}' version='1.0'>", ns::STREAM);
+        first.write_all((header + &redirection(1)).as_bytes()).await.expect("the client reads");
+        let mut second = server.serve(listeners[1].accept().await.expect("a connection").0, false).await;
+        second.write_all(redirection(2).as_bytes()).await.expect("the client reads");
+        server.serve(listeners[2].accept().await.expect("a connection").0, false).await
+    };
+    let follow = async {
+        let (_client, mut events) = Client::connect(config).await.expect("logs in");
+        assert!(matches!(events.next().await, Some(Event::Disconnected(_))));
+        assert!(matches!(events.next().await, Some(Event::NewSession { .. })));
+    };
+    tokio::join!(serve, follow);
 }

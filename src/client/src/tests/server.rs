@@ -34,15 +34,18 @@ pub struct ScriptedServer {
 impl ScriptedServer {
     /// Creates a client with an established session, and the scripted server at the other end.
     pub async fn with_client(config: Config) -> (Client, Events, ScriptedServer) {
+        Self::with_features(config, Element::new(ns::STREAM, "features")).await
+    }
+
+    /// As [`ScriptedServer::with_client`], for a server that has offered these features.
+    pub async fn with_features(config: Config, features: Element) -> (Client, Events, ScriptedServer) {
         let (client_end, server_end) = duplex(64 * 1024);
         let mut script = ScriptedServer::from_transport(Box::new(server_end));
         script
             .send("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>")
             .await;
-        let established = Established {
-            jid: FullJid::parse("juliet@capulet.example/balcony").expect("a JID"),
-            features: Element::new(ns::STREAM, "features"),
-        };
+        let established =
+            Established { jid: FullJid::parse("juliet@capulet.example/balcony").expect("a JID"), features };
         let (client, events) = Client::from_stream(Stream::from_transport(client_end, &config), established, config);
         (client, events, script)
     }
@@ -88,9 +91,12 @@ pub struct Identity {
 
 impl Identity {
     pub fn new(domain: &str) -> Self {
+        Self::self_signed(&CertificateParams::new([domain.to_owned()]).expect("a domain"))
+    }
+
+    pub fn self_signed(parameters: &CertificateParams) -> Self {
         let key = KeyPair::generate().expect("a key");
-        let certificate = CertificateParams::new([domain.to_owned()]).and_then(|it| it.self_signed(&key));
-        Self { certificate: certificate.expect("a certificate").der().clone(), key }
+        Self { certificate: parameters.self_signed(&key).expect("a certificate").der().clone(), key }
     }
 
     fn acceptor(&self) -> TlsAcceptor {

@@ -244,3 +244,15 @@ async fn unanswered_request_times_out() {
     let iq = Envelope::iq(IqType::Get, "1", Some(&Element::new(ns::VERSION, "query")));
     assert!(matches!(client.request(iq, LONG_TIMEOUT).await, Err(Error::TimedOut(_))));
 }
+
+#[tokio::test]
+async fn client_state_is_indicated_only_to_a_server_that_offers_it() {
+    for is_offered in [false, true] {
+        let offer = is_offered.then(|| Element::new(ns::CLIENT_STATE, "csi"));
+        let features = Element::new(ns::STREAM, "features").with_children(offer);
+        let (client, _events, mut server) = ScriptedServer::with_features(config(), features).await;
+        client.set_active(false).await.expect("a session");
+        client.set_available().await.expect("a session");
+        assert_eq!(server.read_until("<presence").await.contains("<inactive"), is_offered);
+    }
+}

@@ -18,7 +18,7 @@ use vesta_tests::poll_until;
 use super::next_item;
 use super::server::{Server, User};
 
-type CheckResult = Result<(), Error>;
+pub type CheckResult = Result<(), Error>;
 
 pub async fn check_client_apis(server: &Server, romeo: &User, juliet: &User) {
     check_discovery(server, romeo, juliet).await.expect("discovery");
@@ -31,7 +31,7 @@ pub async fn check_client_apis(server: &Server, romeo: &User, juliet: &User) {
     Box::pin(check_accounts(server, romeo)).await.expect("accounts");
 }
 
-fn is_refused<T>(outcome: Result<T, Error>, condition: Condition) -> bool {
+pub fn is_refused<T>(outcome: Result<T, Error>, condition: Condition) -> bool {
     matches!(outcome, Err(Error::Refused(error)) if error.condition == condition)
 }
 

@@ -12,7 +12,7 @@ use vesta_tests::deployment::{self, Cluster, DOMAIN, SingleServer, free_address}
 use vesta_tests::with_timeout;
 
 use super::next_item;
-use super::server::{RAISED_LIMIT_SETTINGS, User};
+use super::server::{RAISED_LIMIT_SETTINGS, Server, User};
 use crate::bridges::launch_system_program;
 use crate::fixtures::write_file;
 
@@ -162,4 +162,31 @@ async fn the_proxy_works_across_connection_managers() {
     let query = Element::new(bytestreams::NAMESPACE, "query").with("sid", "unknown").with_child(activate);
     let proxy = phone.find_services(bytestreams::NAMESPACE).await.unwrap().remove(0).0;
     assert!(matches!(phone.set(Some(proxy), &query).await, Err(vesta_client::Error::Refused(_))));
+}
+
+#[tokio::test]
+async fn upload_has_the_media_type_of_its_name() {
+    let server = Server::start_vesta("").await;
+    let (romeo, _) = server.log_in_romeo_and_juliet().await;
+    let url = romeo.upload(outgoing_file("Rose.PNG", b"a"), &Options::default()).await.unwrap();
+    assert_eq!(reqwest::get(url).await.unwrap().headers()["content-type"], "image/png");
+}
+
+#[tokio::test]
+async fn sender_stops_waiting_for_a_recipient_that_has_left() {
+    let server = Server::start_vesta("").await;
+    let (romeo, _) = server.log_in_romeo_and_juliet().await;
+    for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
+        let juliet = User::new_online(server.config("juliet")).await;
+        let mut offers = juliet.file_offers();
+        let leave = async {
+            let unanswered = next_item(&mut offers).await;
+            juliet.close().await;
+            unanswered
+        };
+        let options = transfer_options(protocol, false);
+        let send = romeo.send_file(juliet.jid.clone(), outgoing_file("a", b"a"), &options);
+        let (sent, _offer) = with_timeout("the end of the offer", Box::pin(async { tokio::join!(send, leave) })).await;
+        assert!(matches!(sent, Err(TransferError::Ended(_))), "{sent:?}");
+    }
 }

@@ -7,6 +7,7 @@ mod manual;
 mod peers;
 mod programs;
 mod server;
+mod social;
 mod transports;
 
 use vesta_client::extension::Subscription;
@@ -21,6 +22,7 @@ async fn next_item<T>(subscription: &mut Subscription<T>) -> T {
 async fn check_all_client_features(server: Server) {
     let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
     Box::pin(apis::check_client_apis(&server, &romeo, &juliet)).await;
+    Box::pin(social::check_social_features(&server)).await;
     Box::pin(files::check_file_transfers(&romeo, &juliet)).await;
     Box::pin(transports::check_transports(&server, &romeo)).await;
 }

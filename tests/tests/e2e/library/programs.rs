@@ -16,7 +16,7 @@ use super::server::{Server, User};
 use crate::fixtures::{start_program, write_file};
 
 fn certificate_path(server: &Server) -> String {
-    server.vesta_server().endpoints.certificate.certificate_path.display().to_string()
+    server.certificate_path().display().to_string()
 }
 
 /// Starts an example as Juliet.

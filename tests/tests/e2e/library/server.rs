@@ -1,7 +1,7 @@
 //! Starts Vesta, Prosody or ejabberd behind one interface, and logs users in to it.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use tokio::task::JoinSet;
@@ -50,9 +50,15 @@ impl Server {
     }
 
     pub async fn start_third_party(implementation: &'static str) -> Self {
+        Self::start_third_party_with(implementation, &[]).await
+    }
+
+    /// `options` go to the server's script in `loadtest/peers`.
+    pub async fn start_third_party_with(implementation: &'static str, options: &[&str]) -> Self {
         let script = PathBuf::from(format!("{}/../loadtest/peers/{implementation}", env!("CARGO_MANIFEST_DIR")));
         let directory = tempfile::tempdir().expect("a directory");
-        let script_output = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
+        let path = directory.path().to_string_lossy();
+        let script_output = run_program(&script, &[&["start", &path, "--services"], options].concat()).await;
         let address = |name| {
             script_output
                 .split_whitespace()
@@ -60,7 +66,8 @@ impl Server {
                 .expect(name)
         };
         let port = address("http=").port();
-        let trust = Trust::Pinned(vec![crate::peers::fingerprint(&directory.path().join("clients.pem")).await]);
+        let certificate = std::fs::read(directory.path().join("clients.pem")).expect("a certificate");
+        let trust = Trust::only_pem(&certificate).expect("a certificate");
         let websocket_and_bosh_urls =
             [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
         Self {
@@ -76,6 +83,42 @@ impl Server {
 
     pub fn vesta_server(&self) -> &SingleServer {
         self.vesta_server.as_ref().expect("the server is Vesta")
+    }
+
+    pub fn directory(&self) -> &Path {
+        match &self.third_party_server {
+            Some((_, directory)) => directory.path(),
+            None => self.vesta_server().directory(),
+        }
+    }
+
+    pub fn certificate_path(&self) -> PathBuf {
+        match &self.vesta_server {
+            Some(vesta) => vesta.endpoints.certificate.certificate_path.clone(),
+            None => self.directory().join("clients.pem"),
+        }
+    }
+
+    /// Ends the server with SIGKILL.
+    pub async fn kill(&mut self) {
+        if let Some(vesta) = &mut self.vesta_server {
+            return vesta.process.kill().await;
+        }
+        let processes = std::fs::read_to_string(self.directory().join("processes")).expect("the script's list");
+        let id = processes.split_whitespace().next().expect("a process id");
+        run_program("sh", &["-c", "kill -KILL \"$0\"", id]).await;
+    }
+
+    /// Stops the server in an orderly way if it runs, and starts it with the same data.
+    pub async fn restart(&mut self) {
+        if let Some(vesta) = &mut self.vesta_server {
+            if vesta.process.is_running() {
+                vesta.process.terminate().await;
+            }
+            vesta.restart().await;
+        } else if let Some((script, directory)) = &self.third_party_server {
+            run_program(script, &["restart", &directory.path().to_string_lossy()]).await;
+        }
     }
 
     /// Returns `prefix` followed by the server's domain. `prefix` ends with `@` or `.`, or is empty.
