@@ -9,6 +9,7 @@ mod programs;
 mod server;
 mod social;
 mod transports;
+mod unattended;
 
 use vesta_client::extension::Subscription;
 use vesta_tests::with_timeout;
