@@ -104,6 +104,8 @@ mod jingle;
 pub mod login;
 mod login_cache;
 pub mod message;
+#[cfg(feature = "omemo")]
+pub mod omemo;
 mod paging;
 mod pending;
 mod presence;

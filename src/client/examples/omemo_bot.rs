@@ -1,0 +1,34 @@
+//! Replies to each encrypted message: `omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]`.
+
+use vesta_client::omemo::{Omemo, TrustPolicy};
+use vesta_client::{Client, Config, Security, Trust};
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [account, password, host, port, certificate, store, rooms @ ..] = &arguments[..] else {
+        return Err("usage: omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]".into());
+    };
+    let config = Config::new(account, password)?
+        .with_server(host, port.parse()?, Security::StartTls)
+        .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
+
+    let (client, events) = Client::connect(config).await?;
+    let ended = tokio::spawn(events.until_ended());
+    let (omemo, mut messages) = Omemo::start(&client, store, TrustPolicy::BlindUntilVerified).await?;
+    println!("{}", omemo.fingerprint());
+    client.set_available().await?;
+    for room in rooms {
+        client.join(&room.parse()?, "Bot", Default::default()).await?;
+    }
+    while let Some(received) = messages.next().await {
+        let Ok(message) = received.inspect_err(|error| eprintln!("{error}")) else { continue };
+        let Some(body) = &message.body else { continue };
+        println!("{}: {body:?}", message.from);
+        // Sending fails while the client has no session, so the error must not end the bot.
+        if let Err(error) = omemo.send(message.automatic_reply(&format!("You said: {body}"))).await {
+            eprintln!("cannot answer {}: {error}", message.from);
+        }
+    }
+    Err(ended.await?.into())
+}

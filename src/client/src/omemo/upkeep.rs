@@ -1,0 +1,104 @@
+//! The work beside messages: keeps this device's keys fresh and published, and maintains its sessions.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use tokio::sync::{Notify, mpsc};
+use vesta_xmpp::BareJid;
+
+use super::directory::list_node;
+use super::version::Version;
+use super::{Omemo, OmemoError, unix_seconds};
+use crate::extension::Subscription;
+use crate::pubsub::Notification;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// Limits the work that a stranger's key exchanges, or a client that keeps removing this device, can cause.
+const PUBLICATION_PAUSE: Duration = Duration::from_secs(1);
+const CONCURRENT_ANSWERS_MAX: usize = 8;
+
+/// An empty message that a device must get.
+pub(super) struct Answer {
+    pub(super) account: BareJid,
+    pub(super) device_id: u32,
+    pub(super) version: Version,
+    /// `false` starts a new session.
+    pub(super) has_session: bool,
+}
+
+/// The changes of the device lists of contacts and of this account.
+pub(super) struct ListChanges([Subscription<Notification>; 2]);
+
+impl ListChanges {
+    pub(super) fn subscribe(client: &crate::Client) -> Self {
+        Self(Version::ALL.map(|version| client.notifications(list_node(version))))
+    }
+}
+
+impl Omemo {
+    /// Publishes the current bundles, and lists this device.
+    pub(super) async fn publish(&self) -> Result<(), OmemoError> {
+        let bundles = self.with_device(|device| {
+            device.rotate_keys(unix_seconds())?;
+            Ok(Version::ALL.map(|version| (version, device.keys.bundle(version))))
+        });
+        for (version, bundle) in bundles.await? {
+            self.directory.publish_bundle(version, self.device_id, &bundle).await?;
+        }
+        Ok(self.directory.announce(&self.account, self.device_id).await?)
+    }
+
+    /// Runs until it is dropped. `must_publish` is notified when the bundle has changed.
+    pub(super) async fn run_upkeep(
+        &self,
+        changes: ListChanges,
+        answers: mpsc::Receiver<Answer>,
+        must_publish: &Notify,
+    ) -> Infallible {
+        let (never, (), ()) = tokio::join!(
+            self.keep_published(must_publish),
+            self.follow_lists(changes, must_publish),
+            self.send_answers(answers)
+        );
+        never
+    }
+
+    async fn keep_published(&self, must_publish: &Notify) -> Infallible {
+        let mut pause = CHECK_INTERVAL;
+        loop {
+            // A notification and the timeout both mean that it is time.
+            let _ = tokio::time::timeout(pause, must_publish.notified()).await;
+            pause = CHECK_INTERVAL;
+            if let Err(error) = self.publish().await {
+                tracing::warn!(%error, "cannot publish the OMEMO keys; retrying");
+                pause = RETRY_INTERVAL;
+            }
+            tokio::time::sleep(PUBLICATION_PAUSE).await;
+        }
+    }
+
+    /// A notification is only a reason to fetch the list again, so a forged one has no effect.
+    async fn follow_lists(&self, changes: ListChanges, must_publish: &Notify) {
+        let mut notifications = stream::select_all(changes.0);
+        while let Some(notification) = notifications.next().await {
+            let account = notification.service.to_bare();
+            self.directory.forget(&account);
+            if account == self.account {
+                must_publish.notify_one();
+            }
+        }
+    }
+
+    async fn send_answers(&self, mut answers: mpsc::Receiver<Answer>) {
+        let answers = stream::poll_fn(|context| answers.poll_recv(context));
+        answers.for_each_concurrent(CONCURRENT_ANSWERS_MAX, |answer| self.send_answer(answer)).await;
+    }
+
+    async fn send_answer(&self, Answer { account, device_id, version, has_session }: Answer) {
+        if let Err(error) = self.send_empty(account.clone(), device_id, version, has_session).await {
+            tracing::info!(%account, device_id, %error, "cannot maintain an OMEMO session");
+        }
+    }
+}
