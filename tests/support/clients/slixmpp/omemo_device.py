@@ -135,7 +135,12 @@ def manager_class(client, version):
         @staticmethod
         async def _upload_bundle(bundle):
             node, item_id = version.bundle_location(bundle.device_id)
-            await publish(client, node, item_id, version.etree.serialize_bundle(bundle), version.bundle_options())
+            payload = version.etree.serialize_bundle(bundle)
+            try:
+                await publish(client, node, item_id, payload, version.bundle_options())
+            except IqError:
+                # ejabberd 23.01 accepts only the access model as a publish option.
+                await publish(client, node, item_id, payload, {})
 
         @staticmethod
         async def _download_bundle(namespace, bare_jid, device_id):

@@ -13,7 +13,7 @@ import xml.etree.ElementTree as ET
 
 from slixmpp.plugins.xep_0454 import XEP_0454
 
-TIMEOUT_S = 60
+TIMEOUT_S = 10
 UPLOAD = "urn:xmpp:http:upload:0"
 CONTENT_TYPE = "application/octet-stream"
 

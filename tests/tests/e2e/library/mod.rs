@@ -4,6 +4,7 @@ mod apis;
 mod call;
 mod files;
 mod manual;
+mod omemo;
 mod peers;
 mod programs;
 mod server;
