@@ -1,5 +1,6 @@
 //! Runs the code samples from the manual's page about the client library.
 
+use vesta_client::contacts::RequestPolicy;
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_tests::with_timeout;
 
@@ -9,6 +10,10 @@ use crate::fixtures::write_file;
 
 #[path = "../../../../docs/developers/client/archive.rs"]
 mod archive;
+#[path = "../../../../docs/developers/client/commands.rs"]
+mod commands;
+#[path = "../../../../docs/developers/client/contacts.rs"]
+mod contacts;
 #[path = "../../../../docs/developers/client/files.rs"]
 mod files;
 #[path = "../../../../docs/developers/client/react.rs"]
@@ -62,4 +67,23 @@ async fn manual_examples_for_files_rooms_and_archive_work() {
     romeo.join(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
     room::greet(&juliet, &address).await.unwrap();
     while next_item(&mut messages).await.body.as_deref() != Some("Hello") {}
+}
+
+#[tokio::test]
+async fn manual_examples_for_contacts_and_commands_work() {
+    let server = Server::start_vesta("").await;
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    juliet.contacts(RequestPolicy::Accept).await.unwrap();
+    romeo.close().await;
+    juliet.subscribe(&romeo.account).await.unwrap();
+    juliet.ping(None).await.unwrap();
+    let (bot, _events) = vesta_client::Client::connect(server.config("romeo")).await.unwrap();
+    assert_eq!(with_timeout("a contact", contacts::first_online(&bot)).await.unwrap(), juliet.account.as_str());
+
+    let serving = commands::serve(&bot, juliet.account.clone());
+    let run = async { juliet.execute(bot.jid().unwrap(), "greet").await?.submit(&[("name", "Juliet")]).await };
+    tokio::select! {
+        () = serving => panic!("the client has ended"),
+        stage = run => assert_eq!(stage.unwrap().notes, ["Hello, Juliet"]),
+    }
 }
