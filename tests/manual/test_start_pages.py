@@ -114,7 +114,7 @@ def test_first_run_serves_the_chat_page_and_the_listed_ports(first_run):
 @pytest.mark.debian
 def test_script_sends_a_message(first_run):
     script, session = blocks(CLIENTS, "From a script")
-    assert script.text == "{{#include hello.py}}\n"
+    assert script.text == (ROOT / "docs/start/hello.py").read_text()
     shutil.copy(ROOT / "docs/start/hello.py", first_run.directory)
     preparation, run = session.steps()
     first_run.online.run(preparation.command)

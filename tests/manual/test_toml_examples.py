@@ -3,15 +3,13 @@
 import re
 
 import pytest
-from markdown_pages import ROOT, Page, assert_no_problems, configuration_keys, run_vesta
+from markdown_pages import Page, assert_no_problems, configuration_keys, run_vesta
 
 CARGO_MANIFEST = re.compile(r"^\[(package|dependencies|features|profile\..+)\]", re.MULTILINE)
 
 
 def refused_examples(page):
-    directory = (ROOT / page.path).parent
-    for block in page.blocks("toml"):
-        example = re.sub(r"\{\{#include (\S+)\}\}", lambda include: (directory / include[1]).read_text(), block)
+    for example in page.blocks("toml"):
         if CARGO_MANIFEST.search(example):
             continue
         result = run_vesta("config", "check", "-", stdin=example)

@@ -56,11 +56,11 @@ def app_url(tmp_path: Path) -> Iterator[str]:
         return re.sub("|".join(ports), lambda port: ports[port[0]], text)
 
     with ExitStack() as servers:
-        for language, block in re.findall(r"```(\w+)\n(.*?)\n```", TUTORIAL.read_text(), re.DOTALL):
-            if include := re.fullmatch(r"\{\{#include (.+)\}\}", block):
-                source = TUTORIAL.parent / include[1]
+        pattern = r"(?:<!-- source: \S*/(\S+) -->\n)?```(\w+)\n(.*?)\n```"
+        for file_name, language, block in re.findall(pattern, TUTORIAL.read_text(), re.DOTALL):
+            if file_name:
                 prefix = listeners if language == "toml" else ""
-                (tmp_path / source.name).write_text(with_ports(prefix + source.read_text()))
+                (tmp_path / file_name).write_text(with_ports(f"{prefix}{block}\n"))
             elif ready := SERVERS.get(" ".join(block.split()[:2])):
                 servers.enter_context(running(block, ready, tmp_path, environment))
             else:
