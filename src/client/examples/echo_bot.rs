@@ -1,9 +1,11 @@
 //! Replies to each chat message: `echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE`.
 
+use std::error::Error;
+
 use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [account, password, host, port, certificate] = &arguments[..] else {
         return Err("usage: echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE".into());
@@ -13,7 +15,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
     let (client, events) = Client::connect(config).await?;
-    let ended = tokio::spawn(events.until_ended());
+    tokio::select! {
+        reason = events.until_ended() => Err(reason.into()),
+        Err(error) = echo(&client) => Err(error),
+    }
+}
+
+async fn echo(client: &Client) -> Result<(), Box<dyn Error>> {
     let mut messages = client.new_messages();
     client.set_available().await?;
     while let Some(message) = messages.next().await {
@@ -24,5 +32,5 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             eprintln!("cannot answer {}: {error}", message.from);
         }
     }
-    Err(ended.await?.into())
+    Ok(())
 }

@@ -1,10 +1,12 @@
 //! Replies to each encrypted message: `omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]`.
 
+use std::error::Error;
+
 use vesta_client::omemo::{Omemo, TrustPolicy};
 use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [account, password, host, port, certificate, store, rooms @ ..] = &arguments[..] else {
         return Err("usage: omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]".into());
@@ -14,8 +16,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
     let (client, events) = Client::connect(config).await?;
-    let ended = tokio::spawn(events.until_ended());
-    let (omemo, mut messages) = Omemo::start(&client, store, TrustPolicy::BlindUntilVerified).await?;
+    tokio::select! {
+        reason = events.until_ended() => Err(reason.into()),
+        Err(error) = echo(&client, store, rooms) => Err(error),
+    }
+}
+
+async fn echo(client: &Client, store: &str, rooms: &[String]) -> Result<(), Box<dyn Error>> {
+    let (omemo, mut messages) = Omemo::start(client, store, TrustPolicy::BlindUntilVerified).await?;
     println!("{}", omemo.fingerprint());
     client.set_available().await?;
     for room in rooms {
@@ -30,5 +38,5 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             eprintln!("cannot answer {}: {error}", message.from);
         }
     }
-    Err(ended.await?.into())
+    Ok(())
 }
