@@ -10,7 +10,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [account, password, host, port, certificate] = &arguments[..] else {
         return Err("usage: echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE".into());
     };
+    // With a fixed resource, a restarted bot replaces its old session, and gets the messages that wait there.
     let config = Config::new(account, password)?
+        .with_resource("bot")
         .with_server(host, port.parse()?, Security::StartTls)
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 

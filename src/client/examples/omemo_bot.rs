@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use vesta_client::omemo::{Omemo, TrustPolicy};
+use vesta_client::xmpp::BareJid;
 use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
@@ -11,7 +12,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [account, password, host, port, certificate, store, rooms @ ..] = &arguments[..] else {
         return Err("usage: omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]".into());
     };
+    // With a fixed resource, a restarted bot replaces its old session, and gets the messages that wait there.
     let config = Config::new(account, password)?
+        .with_resource("bot")
         .with_server(host, port.parse()?, Security::StartTls)
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
@@ -27,12 +30,14 @@ async fn echo(client: &Client, store: &str, rooms: &[String]) -> Result<(), Box<
     println!("{}", omemo.fingerprint());
     client.set_available().await?;
     for room in rooms {
-        client.join(&room.parse()?, "Bot", Default::default()).await?;
+        let room: BareJid = room.parse()?;
+        // This fails if the room is missing. A join would create it, and leave it locked.
+        client.info(room.clone(), None).await?;
+        client.join(&room, "Bot", Default::default()).await?.set_rejoin_after_kick(true);
     }
     while let Some(received) = messages.next().await {
         let Ok(message) = received.inspect_err(|error| eprintln!("{error}")) else { continue };
         let Some(body) = &message.body else { continue };
-        println!("{}: {body:?}", message.from);
         // Sending fails while the client has no session, so the error must not end the bot.
         if let Err(error) = omemo.send(message.automatic_reply(&format!("You said: {body}"))).await {
             eprintln!("cannot answer {}: {error}", message.from);

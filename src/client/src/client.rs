@@ -20,6 +20,7 @@ use crate::connection::{
 };
 use crate::event::Events;
 use crate::extension::Registry;
+use crate::message::AUTOMATIC_REPLY_NAMESPACE;
 use crate::pending::{IqResponse, PendingRequests};
 use crate::stream::{Established, SessionStart, Stream};
 use crate::stream_management::StreamManagement;
@@ -28,6 +29,9 @@ use crate::{Error, random, stanza};
 
 /// Servers must accept 10,000 bytes (RFC 6120 §13.12). The rest is a margin, because the size is estimated.
 const STANZA_BYTES_ALWAYS_ACCEPTED: usize = 8_000;
+
+/// The default limit of Prosody and ejabberd, which do not announce it.
+const USUAL_STANZA_BYTES_MAX: usize = 256 * 1024;
 
 /// How often the client checks that a silent peer of a transfer or call is still online.
 const PEER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -70,6 +74,12 @@ impl SessionInfo {
         let limits = self.features.child(ns::STREAM_LIMITS, "limits")?;
         limits.child(ns::STREAM_LIMITS, "max-bytes")?.text().trim().parse().ok()
     }
+}
+
+/// Others decide the size of these: the author of the message that is answered, and the owners of the devices.
+fn is_automatic_or_encrypted(stanza: &Envelope) -> bool {
+    let namespaces = [AUTOMATIC_REPLY_NAMESPACE, ns::OMEMO, ns::OMEMO_LEGACY];
+    stanza.to_element().is_ok_and(|it| it.children().any(|child| namespaces.contains(&child.namespace())))
 }
 
 impl Client {
@@ -156,7 +166,7 @@ impl Client {
     ///
     /// # Errors
     /// There is currently no session, the client is closed, or the stanza is larger than the limit that the server has
-    /// announced (XEP-0478).
+    /// announced (XEP-0478). Without one, the limit for automatic replies and encrypted messages is 256 KiB.
     pub async fn send(&self, stanza: Envelope) -> Result<(), Error> {
         let stanza = stanza::with_origin_id(stanza);
         self.check_size(&stanza)?;
@@ -168,7 +178,11 @@ impl Client {
         if stanza.estimated_size() < STANZA_BYTES_ALWAYS_ACCEPTED {
             return Ok(());
         }
-        let Some(limit) = self.session().and_then(|session| session.stanza_bytes_max()) else { return Ok(()) };
+        let limit = match self.session().and_then(|session| session.stanza_bytes_max()) {
+            Some(announced) => announced,
+            None if is_automatic_or_encrypted(stanza) => USUAL_STANZA_BYTES_MAX,
+            None => return Ok(()),
+        };
         let mut bytes = Vec::new();
         stanza.write(&mut bytes, None);
         if bytes.len() <= limit {
@@ -178,8 +192,9 @@ impl Client {
         Err(StanzaError::new(Condition::PolicyViolation).with_text(text).into())
     }
 
-    /// Tells the server whether a user is looking at the client (XEP-0352), also on later connections. While the client is
-    /// inactive, the server may delay or drop presence and chat states. Does nothing if the server lacks the feature.
+    /// Tells the server whether a user is looking at the client (XEP-0352), also on later connections. While the client
+    /// is inactive, the server may delay or drop presence and chat states. Does nothing if the server lacks the
+    /// feature.
     ///
     /// # Errors
     /// As [`Client::send`].

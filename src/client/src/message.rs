@@ -254,9 +254,11 @@ impl Message {
 }
 
 /// Whether a message is part of a room's history. The `<delay/>` of history names the room (XEP-0045 §7.2.14), whereas
-/// that of a new message that has waited on a server names the server's domain.
-fn is_room_history(stanza: &Envelope) -> bool {
-    let is_from_room = |delay: Delay| !delay.from.is_some_and(|from| from.is_domain());
+/// that of a new message that has waited on a server names the server's domain or the recipient.
+pub(crate) fn is_room_history(stanza: &Envelope) -> bool {
+    let recipient = stanza.to.as_ref().map(Jid::bare_str);
+    let is_from_room =
+        |delay: Delay| !delay.from.is_some_and(|from| from.is_domain() || Some(from.as_str()) == recipient);
     let has_room_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_from_room);
     stanza.kind == StanzaType::Message(MessageType::Groupchat)
         && stanza.flags.has(Flags::DELAY)
@@ -265,8 +267,8 @@ fn is_room_history(stanza: &Envelope) -> bool {
 
 impl Client {
     /// Subscribes to the messages that a bot should act on, each once: all of [`Client::messages`] except a room's
-    /// earlier history, echoes of this client's own messages, and [automatic replies](Message::automatic_reply). Offline
-    /// messages count as new, and so do those that a room got while the client was rejoining it.
+    /// earlier history, echoes of this client's own messages, and [automatic replies](Message::automatic_reply).
+    /// Offline messages count as new, and so do those that a room got while the client was rejoining it.
     pub fn new_messages(&self) -> Subscription<Message> {
         self.unseen_messages(|message| !message.is_automatic)
     }
@@ -279,7 +281,8 @@ impl Client {
             if origin.is_own || is_history || !filter(message) {
                 return false;
             }
-            // A server delivers a message again if the lost session has not acknowledged it, and a sender may resend one.
+            // A server delivers a message again if the lost session has not acknowledged it, and a sender may resend
+            // one.
             let id = stanza::origin_id(&message.stanza).or_else(|| own_archive_id(&message.stanza));
             id.is_none_or(|id| lock(&delivered).insert((message.from.bare_str(), message.nick(), id, &message.body)))
         })

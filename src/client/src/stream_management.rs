@@ -215,11 +215,14 @@ impl StreamManagement {
     /// Starts a new session: resets all counts, enables stream management if possible, and hands back the previous
     /// session's unacknowledged stanzas.
     fn on_bound(&mut self, is_offered: bool) -> Vec<Output> {
+        let largest_overall = self.unacknowledged.iter().max_by_key(|stanza| stanza.estimated_size());
+        let is_iq_suspect = largest_overall.is_some_and(|stanza| matches!(stanza.kind, StanzaType::Iq(_)));
         let previous_unacked = self.take_unacked();
         // The server does not name the stanza that it has refused. Resending that one would end every later session
         // too, so the largest is left out. If it was another, the next session leaves out one more.
         let largest = previous_unacked.iter().enumerate().max_by_key(|(_, stanza)| stanza.estimated_size());
-        let suspect = if self.has_violated_policy { largest.map(|(position, _)| position) } else { None };
+        let suspect =
+            if self.has_violated_policy && !is_iq_suspect { largest.map(|(position, _)| position) } else { None };
         let policy = self.policy.take();
         *self = Self::new(policy);
         let resends = self.policy.as_ref().is_some_and(|policy| policy.resend);

@@ -127,14 +127,15 @@ impl Verifier {
     }
 }
 
-/// Whether a certificate is in its period of validity, and was refused for being marked as a CA. `openssl req -x509` marks
-/// every certificate so.
+/// Whether a certificate is in its period of validity, and was refused for being marked as a CA. `openssl req -x509`
+/// marks every certificate so.
 fn is_refused_as_ca(error: &rustls::Error) -> bool {
     let rustls::Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
     matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
-/// Checks the name of a certificate that the user has listed. One from a plain `openssl req -x509` has no name to check.
+/// Checks the name of a certificate that the user has listed. One from a plain `openssl req -x509` has no name to
+/// check.
 fn verify_name_if_any(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), rustls::Error> {
     match rustls::client::verify_server_name(&ParsedCertificate::try_from(certificate)?, name) {
         Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))

@@ -1,5 +1,5 @@
-//! Logs the XML of a stream through `tracing`, with the target `vesta_client::xml` and the level `TRACE`. Credentials are
-//! replaced.
+//! Logs the XML of a stream through `tracing`, with the target `vesta_client::xml` and the level `TRACE`. Credentials
+//! are replaced.
 
 use tracing::Level;
 use vesta_xmpp::element::Node;
@@ -36,7 +36,8 @@ pub(crate) fn received(incoming: &Incoming) {
     }
 }
 
-/// Logs complete parts of a stream. Bytes that cannot be parsed cannot be redacted either, so only their number is logged.
+/// Logs complete parts of a stream. Bytes that cannot be parsed cannot be redacted either, so only their number is
+/// logged.
 pub(crate) fn sent(mut bytes: &[u8]) {
     if !is_enabled() {
         return;

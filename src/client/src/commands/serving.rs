@@ -30,7 +30,8 @@ pub struct ServedCommand {
 }
 
 impl ServedCommand {
-    /// `node` identifies the command, and users see its `name`. Only those for whom `is_allowed` is true can list and run it.
+    /// `node` identifies the command, and users see its `name`. Only those for whom `is_allowed` is true can list and
+    /// run it.
     pub fn new<F>(
         node: &str,
         name: &str,
@@ -221,8 +222,8 @@ fn execute(client: &Client, served: &ServedCommand, requester: Jid, request: IqR
 }
 
 impl Client {
-    /// Lists and runs these commands, from this call on and while the returned future is polled. The future ends with the
-    /// client. Call this before you send presence, which advertises the feature.
+    /// Lists and runs these commands, from this call on and while the returned future is polled. The future ends with
+    /// the client. Call this before you send presence, which advertises the feature.
     pub fn serve_commands(&self, commands: Vec<ServedCommand>) -> impl Future<Output = ()> + Send + use<> {
         self.advertise([ns::COMMANDS, ns::DISCO_ITEMS]);
         let nodes = Vec::from_iter(commands.iter().map(|command| command.node.clone()));

@@ -32,7 +32,8 @@ use crate::{Client, Error, Presence};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RequestPolicy {
-    /// Reports [`ContactEvent::Request`]. Answer with [`Client::approve_subscription`] or [`Client::cancel_subscription`].
+    /// Reports [`ContactEvent::Request`]. Answer with [`Client::approve_subscription`] or
+    /// [`Client::cancel_subscription`].
     Ask,
     /// Approves the request.
     Accept,
@@ -92,8 +93,8 @@ pub struct Contacts {
 }
 
 impl Client {
-    /// Fetches the roster, and keeps it current from now on, also across sessions. Call it before you send presence, which
-    /// brings the contacts' presence and the requests that have waited. A further call changes the policy.
+    /// Fetches the roster, and keeps it current from now on, also across sessions. Call it before you send presence,
+    /// which brings the contacts' presence and the requests that have waited. A further call changes the policy.
     ///
     /// # Errors
     /// As [`Client::get`].

@@ -1,5 +1,5 @@
-//! Divides a message into what is encrypted and what servers see, and joins the parts again. The legacy version encrypts
-//! only the body. Version 2 encrypts any elements, in an envelope (XEP-0420).
+//! Divides a message into what is encrypted and what servers see, and joins the parts again. The legacy version
+//! encrypts only the body. Version 2 encrypts any elements, in an envelope (XEP-0420).
 
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
@@ -86,8 +86,8 @@ impl Plaintext {
     }
 }
 
-/// Builds the message that `sender` has written, from the received `stanza` and its decrypted `content`. Other unencrypted
-/// elements are left out, because a server could have added them.
+/// Builds the message that `sender` has written, from the received `stanza` and its decrypted `content`. Other
+/// unencrypted elements are left out, because a server could have added them.
 pub(super) fn restore(
     stanza: &Envelope,
     sender: &BareJid,

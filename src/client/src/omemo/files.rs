@@ -25,7 +25,8 @@ fn parse_link(link: &str) -> Result<(&str, Vec<u8>), OmemoError> {
 
 impl Omemo {
     /// Encrypts a file in memory, and uploads it. Returns an `aesgcm://` link, to send as
-    /// [`message::attachment`](crate::message::attachment) through [`Omemo::send`]. The server sees the file's name and size.
+    /// [`message::attachment`](crate::message::attachment) through [`Omemo::send`]. The server sees the file's name and
+    /// size.
     ///
     /// # Errors
     /// As [`Client::upload`](crate::Client::upload).

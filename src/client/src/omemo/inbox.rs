@@ -1,11 +1,11 @@
 //! Decrypts the incoming messages.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, stream};
 use tokio::sync::{Notify, mpsc};
 use vesta_xmpp::{BareJid, MessageType};
 
@@ -13,10 +13,11 @@ use super::elements::Encrypted;
 use super::upkeep::{Answer, ListChanges};
 use super::version::Version;
 use super::{Omemo, OmemoError, content, files, unix_seconds};
-use crate::Error;
-use crate::extension::Subscription;
+use crate::extension::{Subscription, lock};
 use crate::message::Message;
 use crate::recent::RecentKeys;
+use crate::rooms::archived_author;
+use crate::{ArchivedMessage, Error};
 
 /// Sessions work without the further answers, and only advance later.
 const QUEUED_ANSWERS_MAX: usize = 256;
@@ -35,6 +36,7 @@ pub struct Unreadable {
 /// The messages of [`Client::new_messages`](crate::Client::new_messages), decrypted. Keep reading it, because that also
 /// keeps the device's keys published.
 pub struct Inbox {
+    reader: Arc<Reader>,
     messages: BoxStream<'static, Result<Message, Unreadable>>,
     upkeep: BoxFuture<'static, Infallible>,
 }
@@ -43,21 +45,40 @@ impl Inbox {
     pub(super) fn new(omemo: Omemo, messages: Subscription<Message>, changes: ListChanges) -> Self {
         let (answers, answers_rx) = mpsc::channel(QUEUED_ANSWERS_MAX);
         let must_publish = Arc::new(Notify::new());
-        let reader = Reader {
+        let reader = Arc::new(Reader {
             omemo: omemo.clone(),
-            messages,
             answers,
             must_publish: must_publish.clone(),
-            restarted: RecentKeys::default(),
+            restarted: Mutex::default(),
+        });
+        let live_reader = reader.clone();
+        let read = move |received| {
+            let reader = live_reader.clone();
+            async move { reader.read_for_application(received).await }
         };
         Self {
-            messages: stream::unfold(reader, async |mut reader| Some((reader.next().await?, reader))).fuse().boxed(),
+            reader,
+            messages: messages.filter_map(read).boxed(),
             upkeep: Box::pin(async move { omemo.run_upkeep(changes, answers_rx, &must_publish).await }),
         }
     }
 
-    /// Returns the next message, or `None` once the client has ended. An `Ok` message was encrypted by a trusted device of
-    /// its sender. Cancel safe.
+    /// Decrypts a message from the account's or a room's archive, as [`Inbox::next`] would have returned it. `None` for
+    /// one that has been decrypted before, is from this account, or has nothing for the application.
+    pub async fn decrypt(&mut self, archived: &ArchivedMessage) -> Option<Result<Message, Unreadable>> {
+        let mut received = Message::parse(&archived.message)?;
+        received.delayed_at = archived.stamp;
+        if received.kind == MessageType::Groupchat {
+            received.real_sender = archived_author(&received.stanza.to_element().ok()?);
+        }
+        if sender_of(&received).is_ok_and(|sender| sender == self.reader.omemo.account) {
+            return None;
+        }
+        self.reader.read_for_application(received).await
+    }
+
+    /// Returns the next message, or `None` once the client has ended. An `Ok` message was encrypted by a trusted device
+    /// of its sender. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<Message, Unreadable>> {
         tokio::select! {
             biased;
@@ -69,30 +90,27 @@ impl Inbox {
 
 struct Reader {
     omemo: Omemo,
-    messages: Subscription<Message>,
     answers: mpsc::Sender<Answer>,
     must_publish: Arc<Notify>,
     /// The devices with which a new session was started because theirs was unknown.
-    restarted: RecentKeys,
+    restarted: Mutex<RecentKeys>,
 }
 
 impl Reader {
-    async fn next(&mut self) -> Option<Result<Message, Unreadable>> {
-        loop {
-            let received = self.messages.next().await?;
-            match self.read(&received).await {
-                Ok(Some(message)) if !message.is_automatic => return Some(Ok(message)),
-                Ok(_) | Err(OmemoError::Duplicate) => {}
-                // Such as a chat state, or an empty message for another device of this account.
-                Err(OmemoError::NotEncrypted | OmemoError::NotForThisDevice) if !has_content(&received) => {}
-                Err(OmemoError::NotEncrypted) if received.is_automatic => {}
-                Err(reason) => return Some(Err(Unreadable { message: received.into(), reason })),
-            }
+    /// `None` for a message that the application has no use for.
+    async fn read_for_application(&self, received: Message) -> Option<Result<Message, Unreadable>> {
+        match self.read(&received).await {
+            Ok(Some(message)) if !message.is_automatic => Some(Ok(message)),
+            Ok(_) | Err(OmemoError::Duplicate) => None,
+            // Such as a chat state, or an empty message for another device of this account.
+            Err(OmemoError::NotEncrypted | OmemoError::NotForThisDevice) if !has_content(&received) => None,
+            Err(OmemoError::NotEncrypted) if received.is_automatic => None,
+            Err(reason) => Some(Err(Unreadable { message: received.into(), reason })),
         }
     }
 
     /// `None` for a message that only maintains a session.
-    async fn read(&mut self, received: &Message) -> Result<Option<Message>, OmemoError> {
+    async fn read(&self, received: &Message) -> Result<Option<Message>, OmemoError> {
         let encrypted = self.find_own_part(received)?;
         let sender = sender_of(received)?;
         let version = encrypted.version;
@@ -102,7 +120,8 @@ impl Reader {
         let outcome = self.omemo.with_device(move |device| device.decrypt(&account, &encrypted, unix_seconds())).await;
 
         let answer = |has_session| Answer { account: sender.clone(), device_id, version, has_session };
-        if matches!(outcome, Err(OmemoError::NoSession)) && self.restarted.insert((&sender, device_id, version)) {
+        if matches!(outcome, Err(OmemoError::NoSession)) && lock(&self.restarted).insert((&sender, device_id, version))
+        {
             self.queue_answer(answer(false));
         }
         let decrypted = outcome?;
@@ -120,6 +139,7 @@ impl Reader {
         let stanza = content::restore(&received.stanza, &sender, version, content)?;
         let mut message = Message::parse(&stanza).ok_or(OmemoError::Malformed("the content is not a message"))?;
         message.real_sender = received.real_sender.clone();
+        message.delayed_at = received.delayed_at;
         if let Some(link) = message.body.as_ref().filter(|body| files::is_link(body)) {
             message.attachment = Some(link.clone());
         }

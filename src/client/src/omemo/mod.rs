@@ -1,5 +1,5 @@
-//! End-to-end encryption with OMEMO (XEP-0384), for chats, private rooms and files. It speaks the version that most clients
-//! use, `eu.siacs.conversations.axolotl`, and `urn:xmpp:omemo:2`. **This code has had no independent audit.**
+//! End-to-end encryption with OMEMO (XEP-0384), for chats, private rooms and files. It speaks the version that most
+//! clients use, `eu.siacs.conversations.axolotl`, and `urn:xmpp:omemo:2`. **This code has had no independent audit.**
 //!
 //! ```no_run
 //! # async fn example(client: vesta_client::Client) -> Result<(), vesta_client::omemo::OmemoError> {
@@ -104,8 +104,8 @@ impl Omemo {
         let store = store.into();
         let account = client.own_jid()?.to_bare();
         let messages = client.unseen_messages(|_message| true);
-        let changes = ListChanges::subscribe(client);
         let directory = Arc::new(Directory::new(client.clone()));
+        let changes = ListChanges::subscribe(client, directory.clone());
         let lists = directory.device_lists(&account).await?;
         let owner = account.clone();
         let open = move || Device::open(&store, owner, policy, &[lists.legacy, lists.two].concat(), unix_seconds());
@@ -180,8 +180,8 @@ impl Omemo {
         self.update_peer(account, move |peer| peer.set_trust(fingerprint, trust)).await
     }
 
-    /// Discards the sessions with an account's devices, and keeps their trust. The next message starts new sessions. This
-    /// repairs a session whose messages stay [undecryptable](OmemoError::Undecryptable).
+    /// Discards the sessions with an account's devices, and keeps their trust. The next message starts new sessions.
+    /// This repairs a session whose messages stay [undecryptable](OmemoError::Undecryptable).
     ///
     /// # Errors
     /// The store cannot be written.

@@ -9,8 +9,8 @@ const LEGACY_KEY_BYTES: usize = 16;
 const LABEL: &str = "OMEMO Payload";
 const TAG_BYTES: usize = 16;
 
-/// Returns an element without keys, and the secret that each key must hold. Without `content`, the message only maintains
-/// a session.
+/// Returns an element without keys, and the secret that each key must hold. Without `content`, the message only
+/// maintains a session.
 pub(super) fn seal(
     version: Version,
     sender_device_id: u32,

@@ -62,7 +62,8 @@ impl Peer {
         self.sessions.clear();
     }
 
-    /// Decrypts a message in one of the device's sessions. [`OmemoError::NoSession`] if there is none that it could be for.
+    /// Decrypts a message in one of the device's sessions. [`OmemoError::NoSession`] if there is none that it could be
+    /// for.
     pub(super) fn decrypt(
         &self,
         device_id: u32,

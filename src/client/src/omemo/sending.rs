@@ -47,14 +47,15 @@ fn choose_versions(lists: &DeviceLists, peer: &Peer, fits_legacy: bool) -> Vec<(
 }
 
 impl Omemo {
-    /// Encrypts a message for its recipient's trusted devices, or those of its room's members, and sends it. This account's
-    /// other devices can read it too.
+    /// Encrypts a message for its recipient's trusted devices, or those of its room's members, and sends it. This
+    /// account's other devices can read it too.
     ///
-    /// Most clients use the legacy version, which encrypts only a body. It leaves ids visible, such as that of the message
-    /// replied to. A message with other content goes only to devices with version 2.
+    /// Most clients use the legacy version, which encrypts only a body. It leaves ids visible, such as that of the
+    /// message replied to. A message with other content goes only to devices with version 2.
     ///
     /// # Errors
-    /// No device of the recipient can read it, or the room is anonymous. Otherwise as [`Client::send`](crate::Client::send).
+    /// No device of the recipient can read it, or the room is anonymous. Otherwise as
+    /// [`Client::send`](crate::Client::send).
     pub async fn send(&self, message: Envelope) -> Result<Sent, OmemoError> {
         let (StanzaType::Message(kind), Some(to)) = (message.kind, message.to.clone()) else {
             return Err(OmemoError::Malformed("only a message with a recipient can be encrypted"));

@@ -230,9 +230,10 @@ fn bundle_with_a_wrong_signature_is_left_out() {
 
 #[test]
 fn private_envelope_is_not_accepted_as_a_rooms_message() {
-    let [romeo, juliet, room] =
-        ["romeo@example.com", "juliet@example.com", "garden@rooms.example.com"].map(|it| it.parse::<BareJid>());
-    let (romeo, juliet, room) = (romeo.expect("a JID"), juliet.expect("a JID"), room.expect("a JID"));
+    let address = |text: &str| text.parse::<BareJid>().expect("a JID");
+    let romeo = address("romeo@example.com");
+    let juliet = address("juliet@example.com");
+    let room = address("garden@rooms.example.com");
     let message = stanza::chat(juliet.clone(), "Hello");
     let envelope = Plaintext::new(&message).expect("XML").envelope(&romeo, &juliet);
     let restored = content::restore(&message, &romeo, Version::Two, envelope.clone()).expect("the message");

@@ -39,8 +39,8 @@ impl FromStr for Fingerprint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TrustPolicy {
-    /// Trusts an account's new devices until one of its fingerprints is [verified](DeviceTrust::Verified). Until then, a
-    /// server that adds a device of its own can read along.
+    /// Trusts an account's new devices until one of its fingerprints is [verified](DeviceTrust::Verified). Until then,
+    /// a server that adds a device of its own can read along.
     BlindUntilVerified,
     /// Trusts only verified fingerprints.
     Manual,

@@ -1,13 +1,15 @@
 //! The work beside messages: keeps this device's keys fresh and published, and maintains its sessions.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use tokio::sync::{Notify, mpsc};
-use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::muc::user::User;
+use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
 
-use super::directory::list_node;
+use super::directory::{Directory, list_node};
 use super::version::Version;
 use super::{Omemo, OmemoError, unix_seconds};
 use crate::extension::Subscription;
@@ -29,12 +31,30 @@ pub(super) struct Answer {
 }
 
 /// The changes of the device lists of contacts and of this account.
-pub(super) struct ListChanges([Subscription<Notification>; 2]);
+pub(super) struct ListChanges {
+    notifications: [Subscription<Notification>; 2],
+    /// It yields nothing, and only keeps its observer registered.
+    _joins: Subscription<()>,
+}
 
 impl ListChanges {
-    pub(super) fn subscribe(client: &crate::Client) -> Self {
-        Self(Version::ALL.map(|version| client.notifications(list_node(version))))
+    /// Only contacts announce a new device. So the presence of a room's occupant is a reason to fetch their lists
+    /// again.
+    pub(super) fn subscribe(client: &crate::Client, directory: Arc<Directory>) -> Self {
+        let joins = Subscription::with_observer(client, move |stanza, _subscription| {
+            if let Some(account) = joining_account(stanza) {
+                directory.forget(&account);
+            }
+        });
+        Self { notifications: Version::ALL.map(|version| client.notifications(list_node(version))), _joins: joins }
     }
+}
+
+fn joining_account(stanza: &Envelope) -> Option<BareJid> {
+    if stanza.kind != StanzaType::Presence(PresenceType::Available) {
+        return None;
+    }
+    Some(User::from_stanza(&stanza.to_element().ok()?)?.items.pop()?.jid?.to_bare())
 }
 
 impl Omemo {
@@ -81,7 +101,7 @@ impl Omemo {
 
     /// A notification is only a reason to fetch the list again, so a forged one has no effect.
     async fn follow_lists(&self, changes: ListChanges, must_publish: &Notify) {
-        let mut notifications = stream::select_all(changes.0);
+        let mut notifications = stream::select_all(changes.notifications);
         while let Some(notification) = notifications.next().await {
             let account = notification.service.to_bare();
             self.directory.forget(&account);

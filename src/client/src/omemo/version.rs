@@ -88,7 +88,8 @@ impl Version {
         }
     }
 
-    /// Signs a prekey. A legacy signature carries the identity key's sign in its own highest bit, which Ed25519 leaves 0.
+    /// Signs a prekey. A legacy signature carries the identity key's sign in its own highest bit, which Ed25519 leaves
+    /// 0.
     pub(super) fn sign_prekey(self, identity: &IdentitySecret, prekey: &Key) -> Vec<u8> {
         let mut signature = identity.sign(&self.encode_key(prekey));
         if self == Self::Legacy

@@ -112,7 +112,8 @@ impl RatchetMessage {
         let RatchetFields { number, previous_count, ratchet_key, ciphertext } = match version {
             Version::Legacy => {
                 let LegacyRatchetFields { ratchet_key, number, previous_count, ciphertext } = decode_legacy(bytes)?;
-                // Most legacy senders give the last message's number instead of the count. One key too many is harmless.
+                // Most legacy senders give the last message's number instead of the count. One key too many is
+                // harmless.
                 RatchetFields { number, previous_count: previous_count.saturating_add(1), ratchet_key, ciphertext }
             }
             Version::Two => decode(bytes)?,

@@ -52,7 +52,8 @@ impl Invitation {
         self.room.client.join(&self.room.jid, nick, join).await
     }
 
-    /// Tells the inviter that this account will not join. A direct invitation has no answer, so nothing is sent for one.
+    /// Tells the inviter that this account will not join. A direct invitation has no answer, so nothing is sent for
+    /// one.
     ///
     /// # Errors
     /// As [`Client::send`].

@@ -32,6 +32,8 @@ pub use event::{LeaveReason, MucEvent};
 pub use invitations::{Invitation, InvitationEvent};
 pub(crate) use occupancy::{Policy as RoomPolicy, Reply};
 pub(crate) use output::Output;
+#[cfg(feature = "omemo")]
+pub(crate) use output::archived_author;
 pub(crate) use tracking::Rooms;
 
 /// An event in a joined room, with unparsed stanzas. Adding a variant would break the public API, so new programs

@@ -263,8 +263,8 @@ impl Occupancy {
             return is_from_room && self.timeline.on_response(response, now, outputs);
         }
         let error = if response.kind.is_error() { stanza::error(response) } else { None };
-        // These two come from another device with the same nickname. After any other error, even a passing one, messages
-        // may be missing, and a needless rejoin does no harm.
+        // These two come from another device with the same nickname. After any other error, even a passing one,
+        // messages may be missing, and a needless rejoin does no harm.
         let is_from_device = |error: &StanzaError| {
             matches!(error.condition, Condition::ServiceUnavailable | Condition::FeatureNotImplemented)
         };
@@ -284,10 +284,12 @@ impl Occupancy {
     /// Says who has sent a message that is about to be reported.
     pub(super) fn identify_sender(&self, message: &mut RoomMessage) {
         message.origin.is_own = message.nick() == Some(self.own_address.resource());
-        // A missed message's nickname may have a new holder, so the archive's word counts more.
-        if message.origin.real_sender.is_none() {
-            let occupant = message.nick().and_then(|nick| self.occupants.get(nick));
-            message.origin.real_sender = occupant.and_then(|it| it.jid.as_ref()).map(|jid| jid.to_bare());
+        let occupant = message.nick().and_then(|nick| self.occupants.get(nick));
+        let Some(Occupant { jid: Some(jid), presence, .. }) = occupant else { return };
+        // The nickname of an earlier message may have a new holder.
+        let is_holder = || occupant_id(presence).is_some_and(|id| Some(id) == occupant_id(&message.stanza));
+        if message.origin.real_sender.is_none() && (!message.is_replayed || is_holder()) {
+            message.origin.real_sender = Some(jid.to_bare());
         }
     }
 
@@ -394,6 +396,10 @@ impl Occupancy {
             _ => self.give_up(departure, outputs),
         }
     }
+}
+
+fn occupant_id(stanza: &Envelope) -> Option<String> {
+    Some(stanza.to_element().ok()?.child(ns::OCCUPANT_ID, "occupant-id")?.attribute("id")?.to_owned())
 }
 
 /// Reads the room's part of a presence. An occupant whose real address is invalid counts as anonymous.

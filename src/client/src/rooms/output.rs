@@ -9,6 +9,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::RoomEvent;
 use crate::extension::Origin;
+use crate::message::is_room_history;
 
 pub(crate) enum Output {
     Send(Envelope),
@@ -24,6 +25,8 @@ pub(crate) struct RoomMessage {
     /// The message's id in the room's archive.
     pub(super) archive_id: Option<String>,
     pub(super) delayed_at: Option<DateTime>,
+    /// Whether it is from the archive or the history.
+    pub(super) is_replayed: bool,
     /// Set if the message only sets the subject.
     pub(super) subject: Option<String>,
 }
@@ -37,6 +40,7 @@ impl RoomMessage {
             origin: Origin::default(),
             archive_id: StanzaId::from_stanza(&element, room.as_str()).map(|it| it.id),
             delayed_at: element.children().find_map(|child| Delay::parse(child).ok()).map(|delay| delay.stamp),
+            is_replayed: is_room_history(stanza),
             subject: new_subject(stanza, &element),
         })
     }
@@ -55,11 +59,11 @@ impl RoomMessage {
         if let Some(delay) = &result.forwarded.delay {
             stanza.append(&delay.to_element());
         }
-        let author = User::from_stanza(&element).and_then(|user| user.items.into_iter().next()?.jid);
         Some(Self {
-            origin: Origin { is_after_join: true, real_sender: author.map(|jid| jid.to_bare()), ..Origin::default() },
+            origin: Origin { is_after_join: true, real_sender: archived_author(&element), ..Origin::default() },
             archive_id: Some(result.id),
             delayed_at: result.forwarded.delay.map(|delay| delay.stamp),
+            is_replayed: true,
             subject: new_subject(&stanza, &element),
             stanza,
         })
@@ -77,6 +81,13 @@ impl RoomMessage {
             None => RoomEvent::Message { nick, said_at: self.delayed_at, message: self.stanza },
         }
     }
+}
+
+/// The account that has written a message from a room's archive, if the room reveals it. Prosody keeps an item that the
+/// author has forged, and adds its own after it.
+pub(crate) fn archived_author(message: &Element) -> Option<BareJid> {
+    let user = message.children().filter(|child| child.is(ns::MUC_USER, "x")).last()?;
+    Some(User::parse(user).ok()?.items.pop()?.jid?.to_bare())
 }
 
 fn new_subject(stanza: &Envelope, element: &Element) -> Option<String> {

@@ -374,3 +374,25 @@ fn only_stamped_messages_before_the_first_subject_are_history() {
     };
     assert_eq!(Vec::from_iter(fixture.rooms.take_outputs().into_iter().filter_map(is_new)), [false, true]);
 }
+
+#[test]
+fn missed_message_is_not_attributed_to_a_forged_address_or_to_the_next_holder_of_its_nickname() {
+    let user = |name| format!("<x xmlns='http://jabber.org/protocol/muc#user'><item jid='{name}@example.com'/></x>");
+    for (content, expected) in [(user("boss") + &user("mal"), Some("mal@example.com")), (String::new(), None)] {
+        let mut fixture = Fixture::joined_with_archive(&[]);
+        fixture.rejoin();
+        fixture.presence("crone", "", "<item jid='boss@example.com/desk'/>");
+        let query = fixture.take_sent();
+        let result = format!(
+            "<result xmlns='urn:xmpp:mam:2' queryid='{}' id='1'><forwarded xmlns='urn:xmpp:forward:0'>\
+             <delay xmlns='urn:xmpp:delay' stamp='2026-01-01T00:00:00Z'/>\
+             <message xmlns='jabber:client' type='groupchat' from='{ROOM}/crone'>{content}</message></forwarded></result>",
+            query.id.as_deref().expect("an id")
+        );
+        let result = ArchiveResult::parse(&Element::parse(result.as_bytes()).expect("XML")).expect("a result");
+        fixture.rooms.collect_archive_result(query.to.as_ref(), result, fixture.now);
+        fixture.answer_page(&query, &[], true);
+        let [(_, Output::Message(message))] = &fixture.rooms.take_outputs()[..] else { panic!("no message") };
+        assert_eq!(message.origin.real_sender.as_ref().map(|it| it.as_str()), expected);
+    }
+}

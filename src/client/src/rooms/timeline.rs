@@ -1,7 +1,7 @@
 //! Reports each message of one room once and in order, or else reports a gap. It does no I/O.
 //!
-//! The timeline keeps a *position* in the room's archive. After a rejoin it *catches up*: it reads the archive from that
-//! position, and holds back live messages until it has finished. Without a position it can only ask for the room's
+//! The timeline keeps a *position* in the room's archive. After a rejoin it *catches up*: it reads the archive from
+//! that position, and holds back live messages until it has finished. Without a position it can only ask for the room's
 //! history, which may be incomplete, so it reports a gap as well.
 
 use std::collections::VecDeque;

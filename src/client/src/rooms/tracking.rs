@@ -80,7 +80,8 @@ impl Rooms {
         self.update_all(|room, _| room.timeline.postpone(now));
     }
 
-    /// Notes a presence that the application sends. One to a room's bare JID is readdressed to the client's occupant JID.
+    /// Notes a presence that the application sends. One to a room's bare JID is readdressed to the client's occupant
+    /// JID.
     pub(crate) fn on_outgoing_presence(&mut self, presence: &mut Envelope) {
         let is_unavailable = match presence.kind {
             StanzaType::Presence(PresenceType::Available) => false,

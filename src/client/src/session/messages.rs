@@ -5,7 +5,7 @@ use vesta_xmpp::payload::archive::ArchiveResult;
 use vesta_xmpp::payload::carbon::Carbon;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use super::Session;
+use super::{ECHOED_ID_BYTES_MAX, Session};
 use crate::event::Event;
 use crate::extension::lock;
 use crate::{Error, stanza};
@@ -74,6 +74,7 @@ impl Session<'_> {
         let delivered = delivery_event(&message, element);
         let wants_receipt = self.connection.config.answer_receipts
             && element.child(ns::RECEIPTS, "request").is_some()
+            && message.id.as_ref().is_some_and(|id| id.len() <= ECHOED_ID_BYTES_MAX)
             && matches!(message.kind, StanzaType::Message(MessageType::Normal | MessageType::Chat));
         let answer = if wants_receipt { stanza::receipt(&message) } else { None };
         let is_receipt_alone = delivered.is_some() && !message.flags.has(Flags::BODY);

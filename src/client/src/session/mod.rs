@@ -27,6 +27,10 @@ use crate::stream_management::{Input, Output};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
+/// A response or receipt repeats an id. With a much longer one, a stranger could make it exceed the server's limit,
+/// which ends the session.
+const ECHOED_ID_BYTES_MAX: usize = 1_024;
+
 /// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the
 /// response may arrive after these events, and the task that awaits it may be the one that reads the events.
 const EVENTS_WHILE_AWAITING_SERVER_MAX: usize = 16 * 1024;
@@ -259,6 +263,11 @@ impl<'a> Session<'a> {
 
     /// Sends a stanza. Every stanza must pass through here, or the stream management counts would be wrong.
     fn send(&mut self, mut stanza: Envelope) -> Result<(), Error> {
+        let is_response = stanza.kind.is_error() || stanza.kind == StanzaType::Iq(IqType::Result);
+        if is_response && stanza.id.as_ref().is_some_and(|id| id.len() > ECHOED_ID_BYTES_MAX) {
+            tracing::warn!(to = ?stanza.to, "not answering a stanza whose id is too long");
+            return Ok(());
+        }
         if stanza.kind == StanzaType::Presence(PresenceType::Available) {
             crate::extension::lock(&self.connection.registry.discovery).add_caps(&mut stanza);
         }

@@ -71,3 +71,28 @@ async fn stanza_above_the_announced_limit_is_refused_and_not_sent() {
     client.chat(to, "short").await.expect("a session");
     assert!(server.read_until("</message>").await.contains("short"));
 }
+
+#[tokio::test]
+async fn stranger_cannot_cause_an_answer_above_the_servers_limit() {
+    let config = Config { answer_receipts: true, ..config() };
+    let (client, events, mut server) = ScriptedServer::with_client(config).await;
+    let mut messages = client.new_messages();
+    let long = ">".repeat(70_000);
+    let provoke = async {
+        for (name, kind, content) in [
+            ("iq", "get", "<ping xmlns='urn:xmpp:ping'/>"),
+            ("iq", "get", "<unknown xmlns='urn:x'/>"),
+            ("message", "chat", "<body>Hi</body><request xmlns='urn:xmpp:receipts'/>"),
+        ] {
+            server.send(&format!("<{name} type='{kind}' from='{STRANGER}' id='{long}'>{content}</{name}>")).await;
+        }
+        let message = messages.next().await.expect("a message");
+        assert!(matches!(client.send(message.automatic_reply(&long)).await, Err(Error::Refused(_))));
+        server.send(&format!("<iq type='get' from='{STRANGER}' id='short'><ping xmlns='urn:xmpp:ping'/></iq>")).await;
+        assert!(server.read_until("short").await.len() < 200);
+    };
+    tokio::select! {
+        () = provoke => {}
+        reason = events.until_ended() => panic!("{reason}"),
+    }
+}

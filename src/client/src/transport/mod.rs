@@ -17,8 +17,8 @@ use tokio::net::TcpStream;
 
 use crate::{Config, Error};
 
-/// The largest WebSocket message or BOSH response. A larger one ends the connection, so the limit is far above that for a
-/// stanza, which is only skipped.
+/// The largest WebSocket message or BOSH response. A larger one ends the connection, so the limit is far above that for
+/// a stanza, which is only skipped.
 #[cfg(any(feature = "websocket", feature = "bosh"))]
 fn container_bytes_max(stanza_bytes_max: usize) -> usize {
     stanza_bytes_max.saturating_mul(8).max(32 * 1024 * 1024)

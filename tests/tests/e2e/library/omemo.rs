@@ -14,7 +14,7 @@ use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_client::xmpp::{BareJid, MessageType};
 use vesta_client::{account, stanza};
 use vesta_tests::deployment::PASSWORD;
-use vesta_tests::with_timeout;
+use vesta_tests::{poll_until, with_timeout};
 
 use super::files::outgoing_file;
 use super::server::{Server, User};
@@ -229,6 +229,12 @@ async fn check_private_room(server: &Server) {
         let message = bot.next().await.unwrap();
         assert_eq!((message.body.as_deref(), message.real_sender.as_ref()), (Some("Hi"), Some(&peer.account)));
     }
+
+    let mut new_device = Peer::start(server, &peers[0].account, VERSIONS[0]).await;
+    new_device.run(json!({"command": "join", "room": address.as_str(), "nick": "Tablet"}), "joined").await;
+    poll_until("the join", async || room.occupants().iter().any(|it| it.nick == "Tablet").then_some(())).await;
+    bot.omemo.send(stanza::message(MessageType::Groupchat, address.clone(), "to the tablet")).await.unwrap();
+    assert_eq!(new_device.next_body().await, "to the tablet");
 }
 
 async fn check_omemo(server: Server) {
@@ -279,6 +285,26 @@ async fn plaintext_is_reported_and_a_lost_session_is_replaced() {
     assert_eq!(romeo.next_body().await, "4");
     romeo.chat(&juliet.user.account, "5").await;
     assert_eq!(juliet.next_body().await, "5");
+}
+
+#[tokio::test]
+async fn archived_message_is_decrypted_once() {
+    let server = Server::start_vesta("").await;
+    let mut romeo = Bot::with_new_account(&server, "romeo").await;
+    let juliet = Bot::with_new_account(&server, "juliet").await;
+    juliet.chat(&romeo.user.account, "1").await;
+    assert_eq!(romeo.next_body().await, "1");
+    romeo.chat(&juliet.user.account, "own").await;
+    juliet.chat(&romeo.user.account, "2").await;
+    juliet.user.ping(None).await.unwrap();
+    let mut history = romeo.user.archive().catch_up(None);
+    let mut bodies = Vec::new();
+    while let Some(archived) = history.next().await.unwrap() {
+        bodies.extend(romeo.inbox.decrypt(&archived).await.and_then(|it| it.unwrap().body));
+    }
+    assert_eq!(bodies, ["2"]);
+    juliet.chat(&romeo.user.account, "3").await;
+    assert_eq!(romeo.next_body().await, "3");
 }
 
 #[test]

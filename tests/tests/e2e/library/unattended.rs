@@ -51,7 +51,6 @@ struct Bot {
 impl Bot {
     /// Starts `room_bot` in this room, or else `echo_bot`.
     async fn start(server: &Server, name: &str, room: Option<&BareJid>) -> Self {
-        account::register(&server.config(name)).await.expect("the registration");
         let account = server.jid(&format!("{name}@")).to_bare();
         let link = Relay::start(server.starttls_address).await;
         let certificate = server.certificate_path().display().to_string();
@@ -125,7 +124,7 @@ struct Run {
 impl Run {
     async fn start(mut server: Server) -> Self {
         let seed = std::env::var("VESTA_TEST_SEED").map_or(1, |seed| seed.parse().expect("a number"));
-        for name in ["romeo", "tybalt"] {
+        for name in ["romeo", "tybalt", "echo", "bot0", "bot1", "bot2"] {
             account::register(&server.config(name)).await.expect("the registration");
         }
         let address = server.jid("garden@rooms.").to_bare();
@@ -255,6 +254,13 @@ async fn check_bots_survive(server: Server, has_room_archive: bool) {
         assert_eq!(BTreeSet::from_iter(&seen).len(), seen.len(), "a duplicate; {report}");
         let excused_runs = if has_room_archive { 0 } else { bot.gap_count() };
         assert!(bot.missing_run_count() <= excused_runs, "{report}");
+    }
+
+    // The tests' ejabberd with an archive leaves a lost session's messages to that archive.
+    if run.server.implementation != "ejabberd" || !has_room_archive {
+        run.echo_bot.process.kill().await;
+        run.chat(STEPS + 1).await;
+        Bot::start(&run.server, "echo", None).await.process.wait_for_log(&format!("message {}", STEPS + 1)).await;
     }
 }
 
