@@ -6,6 +6,7 @@
 //! | `protocol` | the trait that each protocol implements, and the reconnect loop |
 //! | `link` | links, the origin of a message, and the reasons to drop one |
 //! | `status`, `metrics` | each link's problems and counts, and the report for the console |
+//! | `styling` | XMPP's text styles |
 //! | `names`, `recent`, `net` | JIDs for names on other networks; a bounded map; TCP and TLS |
 //! | [`irc`], [`mqtt`], [`matrix`] | one protocol each |
 //!
@@ -21,6 +22,7 @@ mod net;
 mod protocol;
 mod recent;
 mod status;
+mod styling;
 mod xmpp;
 
 use futures_util::future::BoxFuture;

@@ -65,11 +65,12 @@ pub(crate) enum DropReason {
     NoTarget,
     Unsupported,
     Malformed,
+    Loop,
 }
 
 impl DropReason {
     /// The metric labels, in the order of the variants.
-    pub(crate) const LABELS: [&str; 9] = [
+    pub(crate) const LABELS: [&str; 10] = [
         "refused",
         "link_down",
         "too_large",
@@ -79,5 +80,6 @@ impl DropReason {
         "no_target",
         "unsupported",
         "malformed",
+        "loop",
     ];
 }

@@ -25,6 +25,9 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     /// Returns the bridge's component configuration, and the other network's URL.
     fn component_and_remote_url(config: &Self::Config) -> (&ComponentConfig, &str);
 
+    /// The nicknames, accounts and domains whose room messages are not relayed.
+    fn ignored_occupants(config: &Self::Config) -> &[String];
+
     /// Validates the configuration. Returns the instance, and its links.
     fn new(config: &Self::Config) -> Result<(Self, Vec<LinkConfig>), String>;
 
@@ -52,9 +55,13 @@ fn build_bridge<P: Protocol>(config: &P::Config) -> Result<BridgeFuture, String>
     let (component, url) = P::component_and_remote_url(config);
     let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
     let (protocol, links) = P::new(config).map_err(with_bridge_name)?;
-    let (xmpp, events, connection) =
-        xmpp::build_component(component, links, Status::new(&component.domain, P::NAME, url))
-            .map_err(with_bridge_name)?;
+    let (xmpp, events, connection) = xmpp::build_component(
+        component,
+        links,
+        P::ignored_occupants(config),
+        Status::new(&component.domain, P::NAME, url),
+    )
+    .map_err(with_bridge_name)?;
     let domain = component.domain.clone();
     Ok(Box::pin(async move {
         tokio::select! {

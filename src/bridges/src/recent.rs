@@ -32,6 +32,11 @@ impl<K: Clone + Eq + Hash, V> BoundedMap<K, V> {
         is_new
     }
 
+    /// Removes all entries, and returns them in any order.
+    pub(crate) fn take_all(&mut self) -> HashMap<K, V> {
+        std::mem::take(self).entries
+    }
+
     pub(crate) fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,

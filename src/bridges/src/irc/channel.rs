@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use vesta_common::secret::Hidden;
 use vesta_xmpp::BareJid;
 
+use super::announcements::Announcements;
 use super::features::Features;
 use crate::link::LinkId;
 use crate::status::Part;
@@ -29,10 +30,14 @@ pub(super) struct Channel {
     pub(super) membership: Membership,
     /// The members, by folded nickname.
     members: BTreeMap<String, RemoteUser>,
+    nick_suffix: String,
+    /// The topic that the bridge has last seen or set.
+    pub(super) topic: Option<String>,
+    pub(super) announcements: Announcements,
 }
 
 impl Channel {
-    pub(super) fn new(link: LinkId, room: BareJid, name: &str, key: Option<&Hidden>) -> Self {
+    pub(super) fn new(link: LinkId, room: BareJid, name: &str, key: Option<&Hidden>, nick_suffix: &str) -> Self {
         Self {
             link,
             room,
@@ -40,6 +45,9 @@ impl Channel {
             key: key.cloned(),
             membership: Membership::Joining,
             members: BTreeMap::new(),
+            nick_suffix: nick_suffix.into(),
+            topic: None,
+            announcements: Announcements::default(),
         }
     }
 
@@ -66,6 +74,11 @@ impl Channel {
         self.members.get(&features.fold(nick)).cloned()
     }
 
+    /// An occupant's name on IRC.
+    pub(super) fn without_suffix<'a>(&self, nick: &'a str) -> &'a str {
+        nick.strip_suffix(&self.nick_suffix).unwrap_or(nick)
+    }
+
     /// Records a member of the channel, and has its occupant join the room. Members beyond the limit are ignored.
     pub(super) fn add_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) {
         if self.members.len() < CHANNEL_MEMBERS_MAX {
@@ -73,7 +86,7 @@ impl Channel {
             let member = self
                 .members
                 .entry(features.fold(nick))
-                .or_insert_with(|| RemoteUser { id: nick.to_ascii_lowercase(), name: nick.into() });
+                .or_insert_with(|| RemoteUser::new(&nick.to_ascii_lowercase(), nick, &self.nick_suffix));
             // A long NAMES reply must leave space for messages, so joins may fill only half of the queue.
             if xmpp.free_queue_capacity(self.link) > QUEUE_CAPACITY / 2 {
                 xmpp.try_enqueue(Some(self.link), Action::join(&self.room, member.clone()));

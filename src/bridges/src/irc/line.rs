@@ -1,4 +1,4 @@
-//! Parses IRC lines (RFC 2812, IRCv3 tags), and converts message text between IRC and XMPP.
+//! Parses IRC lines (RFC 2812, IRCv3 tags), and splits text into lines.
 
 use vesta_common::text::truncated;
 
@@ -17,17 +17,17 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// Parses one line. A line that is not UTF-8 is read as Latin-1.
-    pub(super) fn parse(bytes: &[u8]) -> Self {
-        let text: String = match str::from_utf8(bytes) {
-            Ok(text) => text.to_owned(),
-            Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
-        };
+    /// Parses one line. `decode` reads each of its words, because a text need not have the encoding of its channel's
+    /// name.
+    pub(super) fn parse(bytes: &[u8], decode: fn(&[u8]) -> String) -> Self {
+        // Latin-1 keeps each byte as one character.
+        let text = String::from_iter(bytes.iter().copied().map(char::from));
+        let decode_word = |word: &str| decode(&Vec::from_iter(word.chars().map(|it| it as u8)));
         // A line is `[@tags] [:source] COMMAND [middle parameters] [:trailing parameter]`.
         let mut rest = text.trim_end_matches(['\r', '\n']);
         let mut take_prefixed_word = |sigil| {
             let (word, after) = rest.strip_prefix(sigil)?.split_once(' ')?;
-            rest = after.trim_start();
+            rest = after.trim_start_matches(' ');
             Some(word)
         };
         let _tags = take_prefixed_word('@');
@@ -36,11 +36,11 @@ impl Line {
             Some((middle, trailing)) => (middle, Some(trailing)),
             None => (rest, None),
         };
-        let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);
+        let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(decode_word);
         // The source is `nick!user@host`, or the name of a server, which has a dot.
         let nick = source.split(['!', '@']).next().filter(|it| !it.contains('.')).unwrap_or_default();
         Self {
-            nick: nick.into(),
+            nick: decode_word(nick),
             command: words.next().unwrap_or_default().to_ascii_uppercase(),
             parameters: words.collect(),
         }
@@ -103,48 +103,20 @@ pub(super) fn split_into_lines(text: &str, bytes_max: usize) -> Vec<String> {
     pieces
 }
 
-/// A message's text for XMPP, without colors and other formatting. `None` for blank text, and for CTCP other than an
-/// action.
-pub(super) fn strip_formatting(text: &str) -> Option<String> {
-    let text = match text.strip_prefix('\u{1}') {
-        Some(request) => format!("/me {}", request.strip_prefix("ACTION ")?),
-        None => text.to_owned(),
-    };
-    // U+0003 begins a color code.
-    let mut parts = text.split('\u{3}');
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        plain.push_str(skip_colors(part));
-    }
-    let plain = strip_control_characters(&plain);
-    if plain.trim().is_empty() { None } else { Some(plain) }
-}
-
-/// Skips the numbers of a color code: the foreground, and optionally a comma and the background.
-fn skip_colors(text: &str) -> &str {
-    let Some(after_foreground) = skip_color_number(text) else { return text };
-    after_foreground.strip_prefix(',').and_then(skip_color_number).unwrap_or(after_foreground)
-}
-
-/// Skips one or two digits. `None` if the text does not begin with a digit.
-fn skip_color_number(text: &str) -> Option<&str> {
-    let digit_count = text.bytes().take(2).take_while(u8::is_ascii_digit).count();
-    if digit_count == 0 { None } else { Some(&text[digit_count..]) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_read_with_tags_and_in_latin_1() {
-        let line = Line::parse(b"@time=1 :Ann!a@h.example privmsg  #c :caf\xe9 :) \r\n");
+    fn lines_are_read_with_tags_and_each_word_in_its_own_encoding() {
+        let parse = |bytes| Line::parse(bytes, crate::irc::text::decode);
+        let line = parse(b"@time=1 :Ann!a@h.example privmsg  #\xc3\xa0 :caf\xe9 :) \r\n");
         assert_eq!(
             (&*line.nick, &*line.command, line.parameter(0), line.parameter(1)),
-            ("Ann", "PRIVMSG", "#c", "café :) ")
+            ("Ann", "PRIVMSG", "#à", "café :) ")
         );
-        assert_eq!(Line::parse(b":irc.example 001 x").nick, "");
-        assert_eq!(Line::parse(b""), Line::default());
+        assert_eq!(parse(b":irc.example 001 x").nick, "");
+        assert_eq!(parse(b""), Line::default());
     }
 
     #[test]
@@ -152,11 +124,5 @@ mod tests {
         let pieces = split_into_lines(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
         assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_PER_MESSAGE_MAX + 1));
         assert!(pieces.iter().all(|it| it.len() <= 101 && !it.contains(char::is_control)));
-    }
-
-    #[test]
-    fn formatting_is_removed() {
-        assert_eq!(strip_formatting("\u{1}ACTION \u{3}04,12is\u{3}, \u{2}red\u{1}").unwrap(), "/me is, red");
-        assert_eq!(strip_formatting("\u{1}VERSION\u{1}"), None);
     }
 }

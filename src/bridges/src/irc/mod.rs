@@ -1,15 +1,18 @@
 //! The IRC bridge. One IRC connection relays the messages of all XMPP occupants, and each IRC user appears as an
 //! occupant of the XMPP room.
 //!
-//! `line` parses lines, `login` registers, and `features` holds the server's limits. `relay` maps each `channel` to its
-//! room, and `outbox` tracks the messages for IRC. This file does the I/O and obeys the server's flood limit.
+//! `line` parses lines and `text` their text, `login` registers, and `features` holds the server's limits. `relay` maps
+//! each `channel` to its room, `announcements` sums up the room's joins, and `outbox` tracks the messages for IRC. This
+//! file does the I/O and obeys the server's flood limit.
 
+mod announcements;
 mod channel;
 mod features;
 mod line;
 mod login;
 mod outbox;
 mod relay;
+mod text;
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -37,7 +40,8 @@ const LINE_BYTES_MAX: usize = 8_703;
 /// The least free space in the input buffer before a read.
 const READ_BYTES: usize = 4_096;
 const NICK_BYTES_MAX: usize = 30;
-/// How often the bridge pings the server and retries its joins. Three intervals of silence end the connection.
+/// How often the bridge pings the server, and retries its joins and its nickname. Three intervals of silence end the
+/// connection.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A bridge to one IRC network.
@@ -65,6 +69,13 @@ pub struct Config {
     pub line_interval: Period,
     /// Whether the channel gets a notice when someone joins or leaves the room. Default: `true`.
     pub announce_joins: bool,
+    /// What follows an IRC user's nickname in a room. Default: `"|irc"`. Without it, they can take an absent
+    /// occupant's.
+    pub nick_suffix: String,
+    /// IRC nicknames whose messages are not relayed.
+    pub ignore: Vec<String>,
+    /// Nicknames, accounts, domains and other bridges' domains whose room messages are not relayed.
+    pub ignore_xmpp: Vec<String>,
     /// `[{ room = "garden@rooms.example.com", channel = "#garden"
     /// }]`, each perhaps with `room_password` and `channel_key`.
     pub links: Vec<Link>,
@@ -85,6 +96,9 @@ impl Default for Config {
             burst: 4,
             line_interval,
             announce_joins: true,
+            nick_suffix: "|irc".into(),
+            ignore: Default::default(),
+            ignore_xmpp: Default::default(),
             links: Default::default(),
         }
     }
@@ -120,6 +134,10 @@ impl Protocol for Irc {
         (&config.component, &config.url)
     }
 
+    fn ignored_occupants(config: &Config) -> &[String] {
+        &config.ignore_xmpp
+    }
+
     fn new(config: &Config) -> Result<(Self, Vec<LinkConfig>), String> {
         let endpoint = Endpoint::parse(&config.url, [("irc", 6667), ("ircs", 6697)], config.ca_file.as_deref())?;
         let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
@@ -131,7 +149,7 @@ impl Protocol for Irc {
             return Err("an account needs a password, and that must be one line".into());
         }
         let (channels, links) = parse_links(config)?;
-        let relay = Relay::new(channels, &config.nick, config.announce_joins);
+        let relay = Relay::new(channels, config);
         Ok((Self { config: config.clone(), endpoint, password, relay }, links))
     }
 
@@ -156,7 +174,7 @@ fn parse_links(config: &Config) -> Result<(Vec<Channel>, Vec<LinkConfig>), Strin
         if channels.iter().any(|it| it.room == room.room || it.name.eq_ignore_ascii_case(channel)) {
             return Err(format!("{} or {channel} is linked twice", room.room));
         }
-        channels.push(Channel::new(links.len(), room.room.clone(), channel, channel_key.as_ref()));
+        channels.push(Channel::new(links.len(), room.room.clone(), channel, channel_key.as_ref(), &config.nick_suffix));
         links.push(LinkConfig::for_room(room, channel));
     }
     Ok((channels, links))
@@ -175,7 +193,7 @@ impl LineReader {
     fn take_line(&mut self) -> Option<Line> {
         loop {
             let end = self.buffer.iter().position(|byte| *byte == b'\n')?;
-            let line = Line::parse(self.buffer.drain(..=end).as_slice());
+            let line = Line::parse(self.buffer.drain(..=end).as_slice(), text::decode);
             if !self.is_skipping {
                 return Some(line);
             }
@@ -209,6 +227,8 @@ impl Irc {
         let mut flood_clears_at = Instant::now();
         let mut last_contact = Instant::now();
         let burst_allowance = interval * (self.config.burst - 1);
+        // Notices and confirmations leave half of the burst to messages.
+        let spare_allowance = interval * ((self.config.burst - 1) / 2);
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             net::send(&mut *connection, &mut output).await?;
@@ -217,9 +237,10 @@ impl Irc {
             // line is sent, so that its message can still join the current batch.
             let has_event = !events.is_empty() && self.relay.outbox.has_capacity();
             let is_logged_in = login.is_none();
-            let can_send = is_logged_in && !has_event && self.relay.outbox.has_line();
+            let can_send = is_logged_in && !has_event && self.relay.has_line();
+            let allowance = if self.relay.outbox.has_urgent_line() { burst_allowance } else { spare_allowance };
             // If the subtraction underflows, any time in the past will do, because the line may be sent at once.
-            let next_send = flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact);
+            let next_send = flood_clears_at.checked_sub(allowance).unwrap_or(last_contact);
             tokio::select! {
                 read = connection.read_buf(&mut input.buffer) => {
                     net::fail_on_eof(read)?;
@@ -234,7 +255,7 @@ impl Irc {
                 }
                 () = sleep_until(next_send), if can_send => {
                     flood_clears_at = flood_clears_at.max(Instant::now()) + interval;
-                    if let Some(line) = self.relay.outbox.next_line() {
+                    if let Some(line) = self.relay.next_line() {
                         write_line(&mut output, &line);
                     }
                 }
@@ -245,6 +266,7 @@ impl Irc {
                     write_line(&mut output, "PING :vesta");
                     if is_logged_in {
                         self.relay.join_channels();
+                        self.relay.regain_nick();
                     }
                 }
             }

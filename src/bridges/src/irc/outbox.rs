@@ -1,32 +1,62 @@
 //! The lines that wait for the flood limit, and the messages that wait for the server's verdict.
 //!
-//! IRC has no acknowledgements, but a server answers commands in order. A PING follows each batch of messages with one
-//! sender and one target. An error that names the target before the PONG belongs to that batch.
+//! People's messages go first. Notices and confirmations use only the allowance that is left.
+//!
+//! IRC has no acknowledgements, but a server answers commands in order. A PING follows each batch of messages. An error
+//! before the PONG belongs to that batch's messages for the target that it names.
 
 use std::collections::VecDeque;
 
-use crate::link::Origin;
+use crate::link::{DropReason, Origin};
 
-const BATCH_MESSAGES_MAX: usize = 8;
+/// A PING closes a batch of this size even if further messages wait.
+const BATCH_MESSAGES_MAX: usize = 32;
 const UNCONFIRMED_BATCHES_MAX: usize = 1_000;
+/// The oldest of more notices about dropped messages is left out. Those messages are still counted.
+const NOTICES_MAX: usize = 100;
 
 pub(super) struct Message {
     pub(super) target: String,
-    /// `None` for the bridge's own notices.
     pub(super) origin: Option<Origin>,
     pub(super) lines: Vec<String>,
 }
 
-/// Sent messages with one sender and one target, which one PONG confirms.
-struct Batch {
+/// The errors for one target in one batch.
+struct Refusal {
     target: String,
-    origin: Option<Origin>,
-    /// The number of lines of each message.
-    line_counts: Vec<usize>,
-    refused_lines: usize,
-    refusal: String,
+    line_count: usize,
+    text: String,
+}
+
+/// Sent messages that one PONG confirms.
+#[derive(Default)]
+struct Batch {
+    messages: Vec<Message>,
+    refusals: Vec<Refusal>,
     /// The token of the PING that has closed the batch.
     ping: Option<u64>,
+}
+
+/// A message, and why it has not arrived.
+pub(super) type Verdict = (Origin, Option<(DropReason, String)>);
+
+impl Batch {
+    /// An error does not identify its line. So if only some lines for a target are refused, each of several messages
+    /// may have arrived.
+    fn failure_of(&self, message: &Message) -> Option<(DropReason, String)> {
+        let refusal = self.refusals.iter().find(|it| it.target == message.target)?;
+        let line_count: usize =
+            self.messages.iter().filter(|it| it.target == message.target).map(|it| it.lines.len()).sum();
+        let Refusal { target, text, .. } = refusal;
+        if refusal.line_count >= line_count || line_count == message.lines.len() {
+            Some((DropReason::Refused, format!("the IRC server refused the message for {target}: {text}")))
+        } else {
+            Some((
+                DropReason::Unconfirmed,
+                format!("the IRC server refused one of several messages for {target}: {text}"),
+            ))
+        }
+    }
 }
 
 #[derive(Default)]
@@ -34,6 +64,7 @@ pub(super) struct Outbox {
     /// The bridge's own commands, and the rest of the current message.
     lines: VecDeque<String>,
     messages: VecDeque<Message>,
+    notices: VecDeque<String>,
     unconfirmed: VecDeque<Batch>,
     last_ping: u64,
 }
@@ -49,84 +80,104 @@ impl Outbox {
         self.messages.push_back(message);
     }
 
-    /// Whether the bridge may take the next XMPP event. It takes none while anything waits to be sent.
-    pub(super) fn has_capacity(&self) -> bool {
-        self.lines.is_empty() && self.messages.is_empty() && self.unconfirmed.len() < UNCONFIRMED_BATCHES_MAX
+    pub(super) fn push_notice(&mut self, line: String) {
+        if self.notices.len() == NOTICES_MAX {
+            self.notices.pop_front();
+        }
+        self.notices.push_back(line);
     }
 
-    /// Whether there is a line to send, which may be the PING that closes the open batch.
+    /// Whether the bridge may take the next XMPP event. It takes none while a message waits to be sent.
+    pub(super) fn has_capacity(&self) -> bool {
+        !self.has_urgent_line() && self.unconfirmed.len() < UNCONFIRMED_BATCHES_MAX
+    }
+
+    /// Whether a message or a command waits.
+    pub(super) fn has_urgent_line(&self) -> bool {
+        !self.lines.is_empty() || !self.messages.is_empty()
+    }
+
+    /// Whether there is a line to send, which may be a notice or the PING that closes the open batch.
     pub(super) fn has_line(&self) -> bool {
-        !self.lines.is_empty()
-            || !self.messages.is_empty()
+        self.has_urgent_line()
+            || !self.notices.is_empty()
             || self.unconfirmed.back().is_some_and(|it| it.ping.is_none())
     }
 
-    /// The next line to send. Once a message is sent completely, the next one joins the open batch if it fits.
-    /// Otherwise a PING closes that batch first.
     pub(super) fn next_line(&mut self) -> Option<String> {
         if let Some(line) = self.lines.pop_front() {
             return Some(line);
         }
-        if let Some(batch) = self.unconfirmed.back_mut().filter(|it| it.ping.is_none()) {
-            let fits = |it: &mut Message| {
-                it.target == batch.target && it.origin == batch.origin && batch.line_counts.len() < BATCH_MESSAGES_MAX
-            };
-            let Some(message) = self.messages.pop_front_if(fits) else {
-                self.last_ping += 1;
-                batch.ping = Some(self.last_ping);
-                return Some(format!("PING :{}", self.last_ping));
-            };
-            batch.line_counts.push(message.lines.len());
-            self.lines.extend(message.lines);
-        } else {
-            let Message { target, origin, lines } = self.messages.pop_front()?;
-            self.unconfirmed.push_back(Batch {
-                target,
-                origin,
-                line_counts: vec![lines.len()],
-                refused_lines: 0,
-                refusal: String::new(),
-                ping: None,
-            });
-            self.lines.extend(lines);
+        let open_batch = self.unconfirmed.back_mut().filter(|it| it.ping.is_none());
+        let is_open = open_batch.is_some();
+        if let Some(batch) = open_batch.filter(|it| self.messages.is_empty() || it.messages.len() >= BATCH_MESSAGES_MAX)
+        {
+            self.last_ping += 1;
+            batch.ping = Some(self.last_ping);
+            return Some(format!("PING :{}", self.last_ping));
         }
+        let Some(message) = self.messages.pop_front() else { return self.notices.pop_front() };
+        if !is_open {
+            self.unconfirmed.push_back(Batch::default());
+        }
+        self.lines.extend(message.lines.iter().cloned());
+        self.unconfirmed.back_mut()?.messages.push(message);
         self.lines.pop_front()
     }
 
-    /// Attributes an error to the oldest unconfirmed batch, if the error is about its target.
+    /// Attributes an error to the targets that it may be about, in the oldest unconfirmed batch.
     pub(super) fn on_error(&mut self, is_about: impl Fn(&str) -> bool, text: &str) {
-        if let Some(batch) = self.unconfirmed.front_mut().filter(|it| is_about(&it.target)) {
-            batch.refused_lines += 1;
-            batch.refusal = format!("the IRC server refused the message for {}: {text}", batch.target);
+        let Some(Batch { messages, refusals, .. }) = self.unconfirmed.front_mut() else { return };
+        for Message { target, .. } in messages.iter().filter(|it| is_about(&it.target)) {
+            if refusals.iter().all(|it| it.target != *target) {
+                refusals.push(Refusal { target: target.clone(), line_count: 0, text: text.into() });
+            }
+        }
+        for refusal in refusals.iter_mut().filter(|it| is_about(&it.target)) {
+            refusal.line_count += 1;
         }
     }
 
-    /// Returns the messages that a PONG settles, each with its refusal if it has one.
-    pub(super) fn on_pong(&mut self, token: u64) -> Vec<(Origin, Option<String>)> {
-        let mut outcomes = Vec::new();
+    /// Returns the messages that a PONG settles.
+    pub(super) fn on_pong(&mut self, token: u64) -> Vec<Verdict> {
+        let mut verdicts = Vec::new();
         while let Some(batch) = self.unconfirmed.pop_front_if(|it| it.ping.is_some_and(|ping| ping <= token)) {
-            let Some(origin) = batch.origin else { continue };
-            // An error does not identify its line, so the last lines of the batch count as the refused ones. A message
-            // is refused if the lines after it are too few to account for all errors.
-            let mut later_lines: usize = batch.line_counts.iter().sum();
-            for count in batch.line_counts {
-                later_lines -= count;
-                let is_refused = batch.refused_lines > later_lines;
-                outcomes.push((origin.clone(), is_refused.then(|| batch.refusal.clone())));
-            }
+            verdicts.extend(batch.messages.iter().filter_map(|it| Some((it.origin.clone()?, batch.failure_of(it)))));
         }
-        outcomes
+        verdicts
     }
 
     /// Returns the unconfirmed messages. They are not sent again, because one of them may have caused the disconnect.
     pub(super) fn on_disconnect(&mut self) -> Vec<Origin> {
         self.lines.clear();
-        let mut origins = Vec::new();
-        for batch in self.unconfirmed.drain(..) {
-            let Some(origin) = batch.origin else { continue };
-            let message_count = batch.line_counts.len();
-            origins.extend(std::iter::repeat_n(origin, message_count));
+        self.unconfirmed.drain(..).flat_map(|batch| batch.messages).filter_map(|message| message.origin).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(target: &str) -> Message {
+        Message { target: target.into(), origin: Some(Origin::remote(None, None)), lines: vec![target.into()] }
+    }
+
+    #[test]
+    fn messages_go_before_their_confirmation_and_before_notices() {
+        let mut outbox = Outbox::default();
+        outbox.push_notice("NOTICE".into());
+        for target in ["#a", "#b", "#b", "#c", "#c"] {
+            outbox.push_message(message(target));
         }
-        origins
+        let lines = Vec::from_iter(std::iter::from_fn(|| outbox.next_line()));
+        assert_eq!(lines, ["#a", "#b", "#b", "#c", "#c", "PING :1", "NOTICE"]);
+
+        for refused in ["#b", "#b", "#c"] {
+            outbox.on_error(|target| target == refused, "no");
+        }
+        let reasons = Vec::from_iter(outbox.on_pong(1).into_iter().map(|(_, failure)| failure.map(|it| it.0)));
+        let refused = Some(DropReason::Refused);
+        let unconfirmed = Some(DropReason::Unconfirmed);
+        assert_eq!(reasons, [None, refused, refused, unconfirmed, unconfirmed]);
     }
 }

@@ -4,20 +4,22 @@
 //! says where to count it and whom to notify if it is dropped. An *incidental* message, such as a topic, does not show
 //! whether its link works.
 
-use vesta_common::text::{strip_invalid_xml_chars, truncated};
+use vesta_common::text::truncated;
 use vesta_xmpp::{Element, MessageType, ns};
 
+use super::Config;
 use super::channel::{Channel, Membership};
 use super::features::Features;
-use super::line::{
-    LINES_PER_MESSAGE_MAX, Line, is_middle_parameter, split_into_lines, strip_control_characters, strip_formatting,
-};
+use super::line::{LINES_PER_MESSAGE_MAX, Line, is_middle_parameter, split_into_lines, strip_control_characters};
 use super::outbox::{Message, Outbox};
+use super::text::to_styled_text;
 use crate::link::{DropReason, LinkId, Origin};
-use crate::xmpp::{Action, Event, RoomEvent, XmppHandle, new_message};
+use crate::xmpp::{Action, Event, Post, RoomEvent, XmppHandle, new_message};
 
 /// The server's features and limits.
 const RPL_ISUPPORT: &str = "005";
+/// A channel's topic, after a join.
+const RPL_TOPIC: &str = "332";
 /// Some of a channel's members. The channel is the last parameter but one.
 const RPL_NAMREPLY: &str = "353";
 /// "Cannot send to channel".
@@ -30,6 +32,7 @@ const AUTHOR_BYTES_MAX: usize = 60;
 pub(super) struct Relay {
     channels: Vec<Channel>,
     announces_joins: bool,
+    ignored_nicks: Vec<String>,
     features: Features,
     configured_nick: String,
     /// The bridge's current nickname.
@@ -37,13 +40,30 @@ pub(super) struct Relay {
     pub(super) outbox: Outbox,
 }
 
+fn author_name(nick: &str) -> String {
+    strip_control_characters(truncated(nick, AUTHOR_BYTES_MAX))
+}
+
+/// A reply addresses the original's author, as is usual on IRC, and has no quotation.
+fn text_for_channel(channel: &Channel, post: &Post) -> String {
+    let addressee = post.reply_to_nick.as_deref().map(|nick| author_name(channel.without_suffix(nick)));
+    let text = match addressee {
+        Some(name) if !post.text.starts_with("/me ") && !post.text.starts_with(&name) => {
+            format!("{name}: {}", post.text)
+        }
+        _ => post.text.clone(),
+    };
+    if post.replaced_id.is_some() { format!("{text} (edited)") } else { text }
+}
+
 impl Relay {
-    pub(super) fn new(channels: Vec<Channel>, nick: &str, announces_joins: bool) -> Self {
+    pub(super) fn new(channels: Vec<Channel>, config: &Config) -> Self {
         Self {
             channels,
-            announces_joins,
+            announces_joins: config.announce_joins,
+            ignored_nicks: config.ignore.clone(),
             features: Default::default(),
-            configured_nick: nick.into(),
+            configured_nick: config.nick.clone(),
             nick: String::new(),
             outbox: Default::default(),
         }
@@ -66,6 +86,39 @@ impl Relay {
         for channel in self.channels.iter().filter(|it| it.membership != Membership::Joined) {
             self.outbox.push_command(channel.join_command());
         }
+    }
+
+    /// The configured nickname, within the server's limit.
+    fn wanted_nick(&self) -> &str {
+        truncated(&self.configured_nick, self.features.nick_bytes.unwrap_or(usize::MAX))
+    }
+
+    /// Asks for the configured nickname if the bridge has another, as after its lost connection has kept it.
+    pub(super) fn regain_nick(&mut self) {
+        if !self.features.is_same(&self.nick, self.wanted_nick()) {
+            self.outbox.push_command(format!("NICK {}", self.wanted_nick()));
+        }
+    }
+
+    fn is_ignored(&self, nick: &str) -> bool {
+        self.ignored_nicks.iter().any(|it| self.features.is_same(it, nick))
+    }
+
+    pub(super) fn has_line(&self) -> bool {
+        self.outbox.has_line() || self.channels.iter().any(|it| !it.announcements.is_empty())
+    }
+
+    /// The next line to send. Joins are announced only when nothing else waits.
+    pub(super) fn next_line(&mut self) -> Option<String> {
+        if !self.outbox.has_line() {
+            for link in 0..self.channels.len() {
+                if !self.channels[link].announcements.is_empty() {
+                    let text = self.channels[link].announcements.take_text();
+                    self.outbox.push_notice(self.notice_line(&self.channels[link].name, &text));
+                }
+            }
+        }
+        self.outbox.next_line()
     }
 
     pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle) {
@@ -97,13 +150,18 @@ impl Relay {
                         channel.add_member(xmpp, features, line.parameter(0));
                     }
                 }
+                if features.is_same(nick, self.wanted_nick()) {
+                    self.regain_nick();
+                }
             }
+            "PRIVMSG" | "NOTICE" | "TOPIC" if self.is_ignored(nick) => {}
             "PRIVMSG" if is_middle_parameter(nick) && features.is_same(line.parameter(0), &self.nick) => {
                 self.on_private_message(xmpp, line)
             }
             _ if line.is_error() => self.on_error(xmpp, line),
             command => {
-                let position = if command == RPL_NAMREPLY { line.parameters.len().saturating_sub(2) } else { 0 };
+                let is_reply = matches!(command, RPL_NAMREPLY | RPL_TOPIC);
+                let position = if is_reply { line.parameters.len().saturating_sub(2) } else { 0 };
                 if let Some(link) = self.find_link(line.parameter(position)) {
                     self.on_channel_line(xmpp, link, line);
                 }
@@ -116,9 +174,9 @@ impl Relay {
     fn on_pong(&mut self, xmpp: &XmppHandle, line: &Line) {
         // The batches' tokens begin at 1. The token of a keep-alive PING is not a number, and settles no batch.
         let token = line.last_parameter().parse().unwrap_or(0);
-        for (origin, refusal) in self.outbox.on_pong(token) {
-            match refusal {
-                Some(cause) => xmpp.drop_message(&origin, DropReason::Refused, &cause),
+        for (origin, failure) in self.outbox.on_pong(token) {
+            match failure {
+                Some((reason, cause)) => xmpp.drop_message(&origin, reason, &cause),
                 None => xmpp.status.count_delivered(&origin),
             }
         }
@@ -190,21 +248,26 @@ impl Relay {
                 }
             }
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
-                let Some(text) = strip_formatting(line.parameter(1)) else { return };
+                let Some(text) = to_styled_text(line.parameter(1)) else { return };
                 // A sender outside the channel gets no room occupant, because no PART or QUIT would ever remove it.
                 let member = channel.member(features, nick);
                 let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
                 let message = new_message(MessageType::Groupchat, &text);
                 xmpp.try_enqueue(Some(link), Action::room_message(&channel.room, member, message).with_origin(origin));
             }
-            "TOPIC" if !is_own(nick) => {
-                let topic = strip_invalid_xml_chars(&strip_formatting(line.parameter(1)).unwrap_or_default());
-                let mut change = new_message(MessageType::Groupchat, "");
-                change.append(&Element::new(ns::CLIENT, "subject").with_text(topic));
-                xmpp.try_enqueue(
-                    Some(link),
-                    Action::room_message(&channel.room, None, change).with_origin(origin.incidental(true)),
-                );
+            "TOPIC" => {
+                let topic = channel.topic.insert(to_styled_text(line.parameter(1)).unwrap_or_default());
+                if !is_own(nick) {
+                    xmpp.set_subject(&channel.room, topic);
+                }
+            }
+            // A topic that has not changed since the last connection must not undo a newer subject.
+            RPL_TOPIC => {
+                if let Some(topic) =
+                    to_styled_text(line.last_parameter()).filter(|it| channel.topic.as_ref() != Some(it))
+                {
+                    xmpp.adopt_subject(&channel.room, channel.topic.insert(topic));
+                }
             }
             _ => {}
         }
@@ -212,7 +275,7 @@ impl Relay {
 
     /// Relays `NICKNAME: text`, sent to the bridge, to that occupant of a room whose channel the sender is in.
     fn on_private_message(&self, xmpp: &XmppHandle, line: &Line) {
-        let Some(text) = strip_formatting(line.parameter(1)) else { return };
+        let Some(text) = to_styled_text(line.parameter(1)) else { return };
         let origin = |link| Origin::remote(link, Some(&line.nick)).incidental(true);
         for channel in &self.channels {
             if let Some(action) = self.private_message_in(xmpp, channel, &line.nick, &text) {
@@ -246,41 +309,47 @@ impl Relay {
 
     /// Queues the IRC lines for an event from XMPP.
     pub(super) fn on_event(&mut self, xmpp: &XmppHandle, event: &Event) {
-        let message = match event {
+        match event {
             Event::Room { room, nick, event: room_event } => {
-                let Some(channel) = self.channels.iter().find(|it| it.room == *room) else { return };
-                let nick = strip_control_characters(truncated(nick, AUTHOR_BYTES_MAX));
-                self.convert(channel, &nick, room_event, &|reason, cause| xmpp.drop_event(event, reason, cause))
+                let Some(link) = self.channels.iter().position(|it| it.room == *room) else { return };
+                let nick = author_name(nick);
+                self.announce(link, &nick, room_event);
+                let report_loss = |reason, cause: &str| xmpp.drop_event(event, reason, cause);
+                if let Some(message) = self.convert(&self.channels[link], &nick, room_event, &report_loss) {
+                    self.outbox.push_message(Message { origin: xmpp.origin_of(event), ..message });
+                }
             }
-            Event::Notice { user, text, .. } => Some(self.notice(user, text)),
+            Event::Notice { user, text, .. } => self.outbox.push_notice(self.notice_line(user, text)),
             // Request NAMES again, because the replies make the bridge rejoin the IRC users to the rooms.
             Event::Connected => {
                 let joined = self.channels.iter().filter(|it| it.membership == Membership::Joined);
                 for channel in joined {
                     self.outbox.push_command(format!("NAMES {}", channel.name));
                 }
-                return;
             }
-            _ => {
-                return xmpp.drop_event(
-                    event,
-                    DropReason::Unsupported,
-                    "send private messages through the linked room",
-                );
-            }
-        };
-        if let Some(message) = message {
-            self.outbox.push_message(Message { origin: xmpp.origin_of(event), ..message });
+            _ => xmpp.drop_event(event, DropReason::Unsupported, "send private messages through the linked room"),
         }
     }
 
-    fn notice(&self, target: &str, text: &str) -> Message {
-        let line = format!("NOTICE {target} :{}", strip_control_characters(text));
-        Message {
-            target: target.into(),
-            origin: None,
-            lines: vec![truncated(&line, self.features.command_bytes(&self.nick)).into()],
+    fn announce(&mut self, link: LinkId, nick: &str, event: &RoomEvent) {
+        let Channel { announcements, membership, .. } = &mut self.channels[link];
+        if !self.announces_joins || matches!(membership, Membership::Excluded(_)) {
+            return;
         }
+        match event {
+            RoomEvent::Joined => announcements.on_join(nick),
+            RoomEvent::Left => announcements.on_leave(nick),
+            RoomEvent::Renamed { old_nick, .. } => {
+                announcements.on_leave(&author_name(old_nick));
+                announcements.on_join(nick);
+            }
+            _ => {}
+        }
+    }
+
+    fn notice_line(&self, target: &str, text: &str) -> String {
+        let line = format!("NOTICE {target} :{}", strip_control_characters(text));
+        truncated(&line, self.features.command_bytes(&self.nick)).into()
     }
 
     /// Converts a room's event to IRC lines, and calls `report_loss` if IRC does not get all of it.
@@ -300,18 +369,17 @@ impl Relay {
         }
         let name = &channel.name;
         let (target, text) = match event {
-            RoomEvent::Joined => {
-                return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has joined")));
-            }
-            RoomEvent::Left => return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has left"))),
+            RoomEvent::Joined | RoomEvent::Left | RoomEvent::Renamed { .. } => return None,
             RoomEvent::Subject(subject) => return Some(self.topic_command(name, subject, report_loss)),
             RoomEvent::Message(post) if !post.is_text() => {
                 return discard(DropReason::Unsupported, "IRC has no reactions or retractions");
             }
             // A message without a nickname is from the room itself.
-            RoomEvent::Message(post) if nick.is_empty() => return Some(self.notice(name, &format!("* {}", post.body))),
-            RoomEvent::Message(post) if post.replaced_id.is_some() => (name, format!("{} (edited)", post.body)),
-            RoomEvent::Message(post) => (name, post.body.clone()),
+            RoomEvent::Message(post) if nick.is_empty() => {
+                let lines = vec![self.notice_line(name, &format!("* {}", post.text))];
+                return Some(Message { target: name.into(), origin: None, lines });
+            }
+            RoomEvent::Message(post) => (name, text_for_channel(channel, post)),
             RoomEvent::PrivateMessage { to, body }
                 if is_middle_parameter(to) && channel.member(&self.features, to).is_some() =>
             {

@@ -115,5 +115,7 @@ async fn serve_media(
         (header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".into()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff".into()),
     ];
-    (headers, Body::new(reqwest::Body::from(response))).into_response()
+    // Clients ask for the size before they download a file.
+    let length = response.headers().get(header::CONTENT_LENGTH).cloned().map(|it| [(header::CONTENT_LENGTH, it)]);
+    (headers, length, Body::new(reqwest::Body::from(response))).into_response()
 }

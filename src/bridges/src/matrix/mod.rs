@@ -6,16 +6,24 @@
 //! | `api`, `listener` | requests to the homeserver; its transactions, and the links to its files |
 //! | `worker`, `rooms`, `inbox` | one link's checks and retries; joins and room upgrades; assigning events to links |
 //! | `to_xmpp`, `to_matrix` | message conversion in each direction |
+//! | `users`, `files`, `to_html`, `from_html` | the occupants' Matrix users; their files; formatting |
+//! | `relations`, `journal` | which event is which message; storing that at the homeserver |
 
 mod api;
+mod files;
+mod from_html;
 mod inbox;
+mod journal;
 mod listener;
+mod relations;
 mod rooms;
+mod to_html;
 mod to_matrix;
 mod to_xmpp;
+mod users;
 mod worker;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -34,15 +42,16 @@ use vesta_common::address::IpRange;
 use vesta_common::http::{self, AllowList};
 use vesta_common::secret::{self, Hidden};
 use vesta_xmpp::BareJid;
+use vesta_xmpp::sasl::Hash;
 
 use self::api::{Api, ApiError, CALLBACK_ERRCODES};
+use self::relations::Relations;
+use self::users::Puppet;
 use self::worker::Worker;
 use crate::link::{DropReason, LinkId};
 use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
-use crate::xmpp::{
-    ComponentConfig, Event, Events, LinkConfig, QUEUE_CAPACITY, RemoteUser, RoomConfig, RoomEvent, XmppHandle,
-};
+use crate::xmpp::{ComponentConfig, Event, Events, LinkConfig, QUEUE_CAPACITY, RoomConfig, RoomEvent, XmppHandle};
 
 /// The localpart prefix of the Matrix users that the bridge creates.
 const USER_PREFIX: &str = "_xmpp_";
@@ -78,6 +87,13 @@ pub struct Config {
     pub public_url: Option<String>,
     /// Loopback and private address ranges that files of XMPP users may be fetched from.
     pub private_ranges: Vec<IpRange>,
+    /// What follows a Matrix user's name in a room. Default: `"|matrix"`. Without it, they can take an absent
+    /// occupant's.
+    pub nick_suffix: String,
+    /// Matrix user ids whose messages are not relayed. One that ends with `*` matches all that begin like it.
+    pub ignore: Vec<String>,
+    /// Nicknames, accounts, domains and other bridges' domains whose room messages are not relayed.
+    pub ignore_xmpp: Vec<String>,
     /// `[{ room = "garden@rooms.example.com", matrix = "#garden:example.org" }]`, each perhaps with `room_password`.
     pub links: Vec<Link>,
 }
@@ -95,6 +111,9 @@ impl Default for Config {
             callback_url: None,
             public_url: None,
             private_ranges: Vec::new(),
+            nick_suffix: "|matrix".into(),
+            ignore: Vec::new(),
+            ignore_xmpp: Vec::new(),
             links: Vec::new(),
         }
     }
@@ -150,6 +169,11 @@ fn sign(key: &hmac::Key, purpose: &str) -> String {
     hex::encode(hmac::sign(key, purpose.as_bytes()).as_ref())
 }
 
+/// A short hash, for transaction ids and user ids.
+fn digest(parts: &[&str]) -> String {
+    hex::encode(&Hash::Sha256.compute_digest(parts.join("\0").as_bytes())[..12])
+}
+
 /// A link's XMPP room, and the Matrix room that it has joined.
 #[derive(Clone)]
 struct LinkedRoom {
@@ -165,8 +189,7 @@ struct LinkedRoom {
     is_member: bool,
 }
 
-/// The linked rooms, and caches of recent users and messages. The caches are lost on restart, so relations to older
-/// messages are dropped.
+/// The linked rooms, and caches of recent users.
 #[derive(Default)]
 struct State {
     /// The room that each link has joined last.
@@ -178,16 +201,10 @@ struct State {
     user_is_joined: BoundedMap<(String, String), bool>,
     /// The Matrix users' display names, by room id and user id.
     display_names: BoundedMap<(String, String), String>,
-    /// The authors of the Matrix events that have been queued for XMPP, by event id.
-    author_by_event_id: BoundedMap<String, RemoteUser>,
-    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender.
-    /// `stanza_id_by_event_id` is the reverse map.
-    event_by_xmpp_id: BoundedMap<String, (String, String)>,
-    stanza_id_by_event_id: BoundedMap<String, String>,
-    /// Each user's reactions to a message, with their event ids. The key is the target event and the reacting user.
-    reactions: BoundedMap<(String, String), Vec<(String, String)>>,
-    /// The target of each reaction event from Matrix.
-    reaction_targets: BoundedMap<String, String>,
+    /// The occupants' Matrix users, by the hash in their ids.
+    puppets: BoundedMap<String, Puppet>,
+    /// The Matrix rooms whose members have been read into `puppets`.
+    rooms_with_known_puppets: HashSet<String>,
 }
 
 /// The state shared by the HTTP listener and the links' workers.
@@ -200,6 +217,8 @@ struct Service {
     rooms: Vec<BareJid>,
     /// One signal per link, which makes the link's worker check its Matrix room.
     room_changes: Vec<Notify>,
+    /// By `LinkId`.
+    relations: Vec<Mutex<Relations>>,
     state: Mutex<State>,
 }
 
@@ -213,6 +232,10 @@ impl Protocol for Matrix {
 
     fn component_and_remote_url(config: &Config) -> (&ComponentConfig, &str) {
         (&config.component, &config.url)
+    }
+
+    fn ignored_occupants(config: &Config) -> &[String] {
+        &config.ignore_xmpp
     }
 
     fn new(config: &Config) -> Result<(Self, Vec<LinkConfig>), String> {
@@ -242,6 +265,7 @@ impl Protocol for Matrix {
             file_client,
             rooms: addresses,
             room_changes: rooms.iter().map(|_| Notify::new()).collect(),
+            relations: rooms.iter().map(|_| Mutex::default()).collect(),
             state: Mutex::default(),
         });
         let links = rooms.into_iter().zip(&config.links).map(|(room, link)| LinkConfig::for_room(room, &link.matrix));
@@ -277,7 +301,9 @@ async fn dispatch(xmpp: &XmppHandle, events: &mut Events, queues: &[mpsc::Sender
     while let Some(event) = events.recv().await {
         let link = match &event {
             Event::Notice { link, .. } => *link,
-            Event::Room { event: RoomEvent::Message(_), .. } => xmpp.origin_of(&event).and_then(|it| it.link),
+            Event::Room { room, event: RoomEvent::Message(_) | RoomEvent::Renamed { .. }, .. } => {
+                xmpp.links_of_room(room).next()
+            }
             _ => None,
         };
         let Some(link) = link else {
@@ -304,6 +330,11 @@ impl Service {
         user.strip_prefix('@')
             .and_then(|it| it.split_once(':'))
             .is_some_and(|(local, server)| local.starts_with(USER_PREFIX) && server == self.config.server_name)
+    }
+
+    fn is_ignored(&self, user: &str) -> bool {
+        let matches = |entry: &String| entry.strip_suffix('*').map_or(entry == user, |start| user.starts_with(start));
+        self.config.ignore.iter().any(matches)
     }
 
     /// Checks periodically that the bridge and the homeserver reach each other, and updates the bridge's status.

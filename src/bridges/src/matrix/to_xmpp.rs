@@ -4,15 +4,19 @@ use ruma_common::{OwnedEventId, OwnedUserId};
 use ruma_events::reaction::ReactionEventContent;
 use ruma_events::room::MediaSource;
 use ruma_events::room::message::sanitize::remove_plain_reply_fallback;
-use ruma_events::room::message::{MessageType as Content, Relation, RoomMessageEventContent};
+use ruma_events::room::message::{
+    FormattedBody, MessageFormat, MessageType as Content, Relation, RoomMessageEventContent,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use vesta_common::text::{strip_invalid_xml_chars, truncated};
-use vesta_xmpp::{Element, Envelope, MessageType, ns};
+use vesta_xmpp::{Element, Envelope, IqType, MessageType, ns};
 
+use super::from_html::from_html;
+use super::relations::{Reactions, Record};
 use super::{ENCRYPTED_NOTICE, LinkedRoom, Service};
 use crate::link::{DropReason, Origin};
-use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, XmppHandle, new_message};
+use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, XmppHandle, new_id, new_message};
 
 /// The longest display name that is kept.
 const NAME_BYTES_MAX: usize = 100;
@@ -53,6 +57,20 @@ fn store_hint() -> Element {
     Element::new(ns::HINTS, "store")
 }
 
+/// A text with XMPP's styles in place of its HTML. `None` if it has no HTML.
+fn styled_text(formatted: Option<&FormattedBody>) -> Option<String> {
+    let html = formatted.filter(|it| it.format == MessageFormat::Html)?;
+    Some(from_html(&html.body)).filter(|text| !text.is_empty())
+}
+
+/// What an event becomes in the room.
+enum Conversion {
+    /// A message from this occupant.
+    Message(RemoteUser, Box<Envelope>),
+    /// The bridge's request to remove the message with this stanza id (XEP-0425).
+    Moderation(String),
+}
+
 impl Service {
     /// Relays one event of a linked room. It skips the messages of the bridge's own users, and retransmitted ones.
     pub(super) async fn relay_to_xmpp(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: Event) {
@@ -63,8 +81,10 @@ impl Service {
         if !event.is_message() || self.is_own_user(event.sender.as_str()) {
             return;
         }
-        let is_relayed_already = self.state.lock().author_by_event_id.get(&id).is_some();
-        if is_relayed_already {
+        let is_relayed_already = self.relations[link.link].lock().author_by_event.get(&id).is_some();
+        // An ignored user may be a moderator's bot.
+        let is_ignored = self.is_ignored(event.sender.as_str()) && event.kind != "m.room.redaction";
+        if is_relayed_already || is_ignored {
             return;
         }
         // `wants_notice` says whether the bridge tells the sender if it drops the event. Matrix forbids automatic
@@ -77,18 +97,30 @@ impl Service {
         let origin =
             Origin::remote(Some(link.link), wants_notice.then_some(event.sender.as_str())).incidental(is_relation);
         let sender = self.remote_user(link, &event.sender).await;
-        match self.convert(xmpp, link, &sender, &id, event).await {
-            Ok((author, message)) => {
-                let message = Envelope { id: Some(id.as_str().into()), ..message };
-                xmpp.enqueue(link.link, Action::room_message(&link.room, Some(author), message).with_origin(origin))
-                    .await;
+        let action = match self.convert(xmpp, link, &sender, &id, event).await {
+            Ok(Conversion::Message(author, message)) => Some(Action::room_message(
+                &link.room,
+                Some(author),
+                Envelope { id: Some(id.as_str().into()), ..*message },
+            )),
+            Ok(Conversion::Moderation(stanza_id)) => {
+                let retract = Element::new(ns::RETRACTION, "retract");
+                let moderate = Element::new(ns::MODERATION, "moderate").with("id", stanza_id).with_child(retract);
+                let request = Envelope::iq(IqType::Set, &new_id(), Some(&moderate));
+                Some(Action::send(request.with_from(xmpp.own_jid.clone()).with_to(link.room.clone())))
             }
-            Err((reason, cause)) => xmpp.drop_message(&origin, reason, cause),
+            Err((reason, cause)) => {
+                xmpp.drop_message(&origin, reason, cause);
+                None
+            }
+        };
+        let mut ticket = None;
+        if let Some(action) = action {
+            ticket = Some(xmpp.enqueue(link.link, action.with_origin(origin)).await);
         }
-        self.state.lock().author_by_event_id.insert(id, sender);
+        self.relations[link.link].lock().add(Record::FromMatrix { event: id, author: sender, stanza_id: None }, ticket);
     }
 
-    /// Returns the stanza for an event, and the occupant that sends it.
     async fn convert(
         &self,
         xmpp: &XmppHandle,
@@ -96,7 +128,7 @@ impl Service {
         sender: &RemoteUser,
         id: &str,
         mut event: Event,
-    ) -> Result<(RemoteUser, Envelope), (DropReason, &'static str)> {
+    ) -> Result<Conversion, (DropReason, &'static str)> {
         if !link.is_member {
             return Err((DropReason::LinkDown, "the bridge was removed from the Matrix room"));
         }
@@ -112,17 +144,23 @@ impl Service {
         }
         let message = match event.kind.as_str() {
             "m.room.message" | "m.sticker" => self
-                .convert_message(xmpp, sender, event.content)
+                .convert_message(xmpp, link, sender, event.content)
                 .await
                 .ok_or((DropReason::Malformed, "the bridge cannot read this Matrix message")),
-            "m.reaction" => self.convert_reaction(xmpp, sender, id, event.content).await.ok_or(unknown_target),
+            "m.reaction" => self.convert_reaction(xmpp, link, sender, id, event.content).await.ok_or(unknown_target),
             "m.room.redaction" => {
                 let target = event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default();
-                return self.convert_redaction(xmpp, target).await.ok_or(unknown_target);
+                return match self.convert_redaction(xmpp, link, sender, target).await.ok_or(unknown_target)? {
+                    Conversion::Moderation(_) if !xmpp.is_moderator(&link.room) => Err((
+                        DropReason::Refused,
+                        "a Matrix moderator has removed a message, but the bridge is no moderator of the room",
+                    )),
+                    conversion => Ok(conversion),
+                };
             }
             _ => Err((DropReason::Unsupported, "the bridge carries no polls or encrypted messages")),
         };
-        Ok((sender.clone(), message?))
+        Ok(Conversion::Message(sender.clone(), message?.into()))
     }
 
     /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their
@@ -153,31 +191,37 @@ impl Service {
             self.state.lock().display_names.insert(key.clone(), name.into());
         }
         let name = self.state.lock().display_names.get(&key).cloned().filter(|it| !it.trim().is_empty());
-        RemoteUser {
-            id: user.as_str().trim_start_matches('@').into(),
-            name: name.unwrap_or_else(|| user.localpart().into()),
-        }
+        let id = user.as_str().trim_start_matches('@');
+        RemoteUser::new(id, name.as_deref().unwrap_or(user.localpart()), &self.config.nick_suffix)
     }
 
     /// Returns the stanza id that the XMPP room assigned to the message for this Matrix event.
-    async fn stanza_id(&self, xmpp: &XmppHandle, event: &str) -> Option<String> {
+    async fn stanza_id(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: &str) -> Option<String> {
+        if let Some(stanza_id) = self.relations[link.link].lock().stanza_id_by_event.get(event) {
+            return Some(stanza_id.clone());
+        }
         // The message may still be queued, so wait until the XMPP server has confirmed all queued stanzas.
         xmpp.flush().await;
-        xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_id_by_event_id.get(event).cloned())
+        xmpp.stanza_id_of(event)
     }
 
     /// Converts a message, reply or edit. `None` if it is malformed, edits another user's message, or has an encrypted
     /// file.
-    async fn convert_message(&self, xmpp: &XmppHandle, sender: &RemoteUser, content: Value) -> Option<Envelope> {
+    async fn convert_message(
+        &self,
+        xmpp: &XmppHandle,
+        link: &LinkedRoom,
+        sender: &RemoteUser,
+        content: Value,
+    ) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
         let mut relation = None;
         let mut reply_to = None;
         match relates_to {
             Some(Relation::Replacement(edit)) => {
-                let is_other_author = self
-                    .state
+                let is_other_author = self.relations[link.link]
                     .lock()
-                    .author_by_event_id
+                    .author_by_event
                     .get(edit.event_id.as_str())
                     .is_some_and(|author| author.id != sender.id);
                 if is_other_author {
@@ -194,7 +238,7 @@ impl Service {
         }
         if let Some(event) = reply_to {
             relation = self
-                .stanza_id(xmpp, event.as_str())
+                .stanza_id(xmpp, link, event.as_str())
                 .await
                 .map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
         }
@@ -211,7 +255,12 @@ impl Service {
             Content::File(it) => (&it.source, it.filename(), it.caption()),
             Content::Audio(it) => (&it.source, it.filename(), it.caption()),
             Content::Video(it) => (&it.source, it.filename(), it.caption()),
-            Content::Emote(it) => return Some((format!("/me {}", it.body), None)),
+            Content::Emote(it) => {
+                let action = styled_text(it.formatted.as_ref()).unwrap_or_else(|| it.body.clone());
+                return Some((format!("/me {action}"), None));
+            }
+            Content::Text(it) if let Some(text) = styled_text(it.formatted.as_ref()) => return Some((text, None)),
+            Content::Notice(it) if let Some(text) = styled_text(it.formatted.as_ref()) => return Some((text, None)),
             other if has_relation => return Some((remove_plain_reply_fallback(other.body()).to_owned(), None)),
             other => return Some((other.body().to_owned(), None)),
         };
@@ -232,15 +281,15 @@ impl Service {
     async fn convert_reaction(
         &self,
         xmpp: &XmppHandle,
+        link: &LinkedRoom,
         sender: &RemoteUser,
         id: &str,
         content: Value,
     ) -> Option<Envelope> {
         let annotation = serde_json::from_value::<ReactionEventContent>(content).ok()?.relates_to;
-        self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
         let added = (strip_invalid_xml_chars(truncated(&annotation.key, REACTION_BYTES_MAX)), id.to_owned());
-        self.change_reactions(xmpp, sender, annotation.event_id.as_str(), |all| {
-            if all.len() < REACTIONS_PER_USER_MAX {
+        self.change_reactions(xmpp, link, sender, annotation.event_id.as_str(), |all| {
+            if all.len() < REACTIONS_PER_USER_MAX && !all.contains(&added) {
                 all.push(added);
             }
         })
@@ -252,40 +301,58 @@ impl Service {
     async fn change_reactions(
         &self,
         xmpp: &XmppHandle,
+        link: &LinkedRoom,
         sender: &RemoteUser,
         target: &str,
-        change: impl FnOnce(&mut Vec<(String, String)>),
+        change: impl FnOnce(&mut Reactions),
     ) -> Option<Envelope> {
-        let stanza_id = self.stanza_id(xmpp, target).await?;
+        let stanza_id = self.stanza_id(xmpp, link, target).await?;
         let key = (target.to_owned(), sender.id.clone());
-        let mut state = self.state.lock();
-        let mut all = state.reactions.get(&key).cloned().unwrap_or_default();
+        let mut relations = self.relations[link.link].lock();
+        let mut all = relations.reactions.get(&key).cloned().unwrap_or_default();
         change(&mut all);
         let reactions = all.iter().map(|(reaction, _)| Element::new(ns::REACTIONS, "reaction").with_text(reaction));
         let reactions = Element::new(ns::REACTIONS, "reactions").with("id", stanza_id).with_children(reactions);
-        state.reactions.insert(key, all);
+        relations.add(Record::Reactions { target_event: key.0, user: key.1, reactions: all }, None);
         Some(with_children(new_message(MessageType::Groupchat, ""), [reactions, store_hint()]))
     }
 
-    /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's
-    /// occupant.
-    async fn convert_redaction(&self, xmpp: &XmppHandle, target: &str) -> Option<(RemoteUser, Envelope)> {
-        let author = self.state.lock().author_by_event_id.get(target).cloned()?;
-        let reacted_to = self.state.lock().reaction_targets.get(target).cloned();
-        let message = match reacted_to {
-            Some(reacted_to) => {
-                self.change_reactions(xmpp, &author, &reacted_to, |all| all.retain(|(_, event)| event != target))
-                    .await?
-            }
-            None => {
-                let retract = Element::new(ns::RETRACTION, "retract").with("id", self.stanza_id(xmpp, target).await?);
-                let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
-                with_children(
-                    new_message(MessageType::Groupchat, "/me has retracted a message."),
-                    [retract, fallback, store_hint()],
-                )
-            }
+    /// Converts a redaction by an author or a moderator. `None` if its target is unknown, or the redaction has had no
+    /// effect.
+    async fn convert_redaction(
+        &self,
+        xmpp: &XmppHandle,
+        link: &LinkedRoom,
+        redactor: &RemoteUser,
+        target: &str,
+    ) -> Option<Conversion> {
+        let author = self.relations[link.link].lock().author_by_event.get(target).cloned();
+        let is_by_author = author.as_ref().is_some_and(|it| it.id == redactor.id);
+        if !is_by_author && self.is_known_to_be_intact(link, target).await {
+            return None;
+        }
+        let reacted_to = self.relations[link.link].lock().reaction_targets.get(target).cloned();
+        if let Some(reacted_to) = reacted_to {
+            let author = author?;
+            let remove = |all: &mut Reactions| all.retain(|(_, event)| event != target);
+            let message = self.change_reactions(xmpp, link, &author, &reacted_to, remove).await?;
+            return Some(Conversion::Message(author, message.into()));
+        }
+        let stanza_id = self.stanza_id(xmpp, link, target).await?;
+        // Without a moderator's rights, a message from Matrix can still be retracted in its author's name.
+        let author = match author {
+            Some(author) if is_by_author || !xmpp.is_moderator(&link.room) => author,
+            _ => return Some(Conversion::Moderation(stanza_id)),
         };
-        Some((author, message))
+        let retract = Element::new(ns::RETRACTION, "retract").with("id", stanza_id);
+        let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
+        let message = new_message(MessageType::Groupchat, "/me has retracted a message.");
+        Some(Conversion::Message(author, with_children(message, [retract, fallback, store_hint()]).into()))
+    }
+
+    /// A room accepts any redaction from another homeserver, and applies it only if its sender has the right.
+    async fn is_known_to_be_intact(&self, link: &LinkedRoom, event: &str) -> bool {
+        let fetched = self.api.get(&["rooms", &link.id, "event", event]).await;
+        fetched.is_ok_and(|it| it["unsigned"].get("redacted_because").is_none())
     }
 }

@@ -10,6 +10,7 @@ use vesta_common::backoff;
 use vesta_xmpp::MessageType;
 
 use super::api::ApiError;
+use super::journal::Journal;
 use super::rooms::CurrentRoom;
 use super::{ENCRYPTED_NOTICE, LinkedRoom, Service};
 use crate::link::{Direction, DropReason, LinkId, Origin};
@@ -33,8 +34,22 @@ pub(super) struct Worker<'a> {
 type LinkState = Result<LinkedRoom, String>;
 
 impl Worker<'_> {
+    /// The link works without its stored relations too, as with a homeserver that keeps no account data for the bridge.
+    pub(super) async fn run(self, events: mpsc::Receiver<Event>) {
+        match self.with_retries(RETRIES_MAX, || Journal::load(self.service, self.link)).await {
+            Ok(journal) => {
+                tokio::join!(self.deliver_all(events), journal.keep_saving(self.xmpp));
+            }
+            Err(error) => {
+                let error = format!("cannot read the ids of earlier messages: {}", String::from(error));
+                self.xmpp.status.record_error(Some(self.link), &error);
+                self.deliver_all(events).await;
+            }
+        }
+    }
+
     /// Delivers the link's events, and checks its room again after a change or an interval.
-    pub(super) async fn run(self, mut events: mpsc::Receiver<Event>) {
+    async fn deliver_all(&self, mut events: mpsc::Receiver<Event>) {
         let mut retries_max = RETRIES_MAX;
         loop {
             let mut state = self.check(retries_max).await;

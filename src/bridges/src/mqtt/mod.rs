@@ -99,6 +99,8 @@ pub struct Config {
     pub routes: Vec<RouteConfig>,
     /// Filters of removed routes that the broker's session still has, such as `["$share/chat/alarms/#"]`.
     pub unsubscribe: Vec<String>,
+    /// Nicknames, accounts, domains and other bridges' domains whose room messages are not relayed.
+    pub ignore_xmpp: Vec<String>,
 }
 
 pub(crate) struct Mqtt {
@@ -137,6 +139,10 @@ impl Protocol for Mqtt {
 
     fn component_and_remote_url(config: &Config) -> (&ComponentConfig, &str) {
         (&config.component, &config.url)
+    }
+
+    fn ignored_occupants(config: &Config) -> &[String] {
+        &config.ignore_xmpp
     }
 
     fn new(config: &Config) -> Result<(Self, Vec<LinkConfig>), String> {
@@ -187,6 +193,7 @@ impl Protocol for Mqtt {
         let suspicion = (!session.is_outage).then_some(error.as_str());
         self.subscriptions.on_disconnect(&xmpp.status, &self.relay.routes, suspicion);
         self.outbox.on_disconnect(xmpp, suspicion);
+        self.relay.mark_devices_offline(xmpp).await;
         if suspicion.is_some() && session.limits.is_none() {
             return Err(format!(
                 "{error} during the login; check the URL's scheme, version, and that status_topic may be retained"

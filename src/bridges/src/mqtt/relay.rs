@@ -77,6 +77,21 @@ impl Relay {
         actions
     }
 
+    /// Without the broker, no device can be reached. The next connection brings their retained states.
+    pub(super) async fn mark_devices_offline(&mut self, xmpp: &XmppHandle) {
+        xmpp.remove_remote_users();
+        for topic in self.presence_payloads.take_all().into_keys() {
+            let Some(device) = xmpp.address_of(&topic) else { continue };
+            let offline = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(device);
+            for (link, route) in self.routes.iter().enumerate().filter(|(_, it)| it.subscribes_to(&topic)) {
+                let Target::Presence(accounts) = &route.target else { continue };
+                for account in accounts {
+                    xmpp.enqueue(link, Action::send(offline.clone().with_to(account.clone()))).await;
+                }
+            }
+        }
+    }
+
     /// How long the stanzas for a message are retried if the XMPP side does not accept them.
     fn retry_for(&self, route: &Route, message: &Message) -> Retry {
         // An empty payload retracts a pubsub item, which always fails if the item is missing.

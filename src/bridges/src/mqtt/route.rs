@@ -226,7 +226,9 @@ impl Route {
                 to_each(accounts, new_message(MessageType::Chat, &text_or_base64(payload)).with_from(sender()?))
             }
             Target::Room(RoomConfig { room, .. }) => {
-                let occupant = RemoteUser { id: topic.clone(), name: topic.clone() };
+                // A topic of one level could be an absent occupant's nickname.
+                let suffix = if topic.contains('/') { "" } else { "|mqtt" };
+                let occupant = RemoteUser::new(topic, topic, suffix);
                 let message = new_message(MessageType::Groupchat, &text_or_base64(payload));
                 vec![Action::room_message(room, Some(occupant), message)]
             }
@@ -240,7 +242,7 @@ impl Route {
             (Target::Room(linked), Event::Room { room, event: RoomEvent::Message(post), .. })
                 if linked.room == *room && post.is_text() =>
             {
-                Some(Ok(Message { topic: topic.into(), payload: post.body.clone().into(), ..Message::default() }))
+                Some(Ok(Message { topic: topic.into(), payload: post.text.clone().into(), ..Message::default() }))
             }
             (Target::Chat(accounts), Event::Chat { from, body, .. }) if accounts.contains(&from.to_bare()) => {
                 Some(Ok(Message { topic: topic.into(), payload: body.clone().into(), ..Message::default() }))

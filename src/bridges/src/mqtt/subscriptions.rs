@@ -13,7 +13,7 @@ use super::broker::{Limits, Reason};
 use super::filter::Filter;
 use super::leftovers::Leftovers;
 use super::packet::Message;
-use super::route::Route;
+use super::route::{Route, Target};
 use crate::link::LinkId;
 use crate::status::{Part, Status};
 
@@ -124,7 +124,10 @@ impl Subscriptions {
             if subscription.state == State::Active {
                 subscription.state = State::Wanted;
                 // If the connection ended while retained messages were arriving, the broker must send them again.
-                subscription.is_renewal = !self.may_have_retained_backlog;
+                // The same holds for the states of devices, which count as offline since then.
+                let has_presence =
+                    subscription.links.iter().any(|it| matches!(routes[*it].target, Target::Presence(_)));
+                subscription.is_renewal = !self.may_have_retained_backlog && !has_presence;
                 if !has_session {
                     let error = "the broker did not keep the session, so messages published during the outage are lost";
                     for link in &subscription.links {

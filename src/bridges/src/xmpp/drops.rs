@@ -9,7 +9,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, MessageType, StanzaError, ns};
 
 use super::{Action, Event, NAMESPACE, RoomEvent, XmppHandle, new_message};
-use crate::link::{DropReason, Origin, Sender};
+use crate::link::{Direction, DropReason, Origin, Sender};
 use crate::status::{now_ms, printable};
 
 const NOTICE_WINDOW_MS: u64 = 60_000;
@@ -40,7 +40,7 @@ impl NoticeLimit {
 
 fn stanza_condition(reason: DropReason) -> Condition {
     match reason {
-        DropReason::Refused | DropReason::NoTarget | DropReason::Unsupported => Condition::Forbidden,
+        DropReason::Refused | DropReason::NoTarget | DropReason::Unsupported | DropReason::Loop => Condition::Forbidden,
         DropReason::TooLarge | DropReason::Truncated | DropReason::Malformed => Condition::NotAcceptable,
         DropReason::LinkDown | DropReason::Unconfirmed => Condition::RecipientUnavailable,
         DropReason::QueueFull => Condition::ResourceConstraint,
@@ -53,7 +53,7 @@ impl XmppHandle {
         match event {
             Event::Room { room, nick, event } => {
                 let (is_text, is_reaction) = match event {
-                    RoomEvent::Joined | RoomEvent::Left => return None,
+                    RoomEvent::Joined | RoomEvent::Left | RoomEvent::Renamed { .. } => return None,
                     RoomEvent::Message(post) => (post.is_text(), post.reactions.is_some()),
                     RoomEvent::Subject(_) | RoomEvent::PrivateMessage { .. } => (false, false),
                 };
@@ -77,6 +77,13 @@ impl XmppHandle {
         if let Some(origin) = self.origin_of(event) {
             self.drop_message(&origin, reason, cause);
         }
+    }
+
+    /// Counts a message that a second relay has sent back. Its sender gets no notice, which could start another loop.
+    pub(super) fn drop_looping_message(&self, origin: &Origin, sender: &str) {
+        let list = if origin.direction == Direction::ToXmpp { "ignore" } else { "ignore_xmpp" };
+        let cause = format!("a second relay sends messages back as {sender}; stop it, or add it to {list}");
+        self.drop_message(&Origin { sender: Sender::Nobody, ..origin.clone() }, DropReason::Loop, &cause);
     }
 
     /// Counts a dropped message, makes `cause` its link's last error, and tells the sender.

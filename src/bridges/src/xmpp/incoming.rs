@@ -5,16 +5,19 @@ use vesta_client::component::{Message, Presence};
 use vesta_client::stanza;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, ns};
 
+use super::occupants::item_of;
 use super::rooms::Room;
-use super::{GroupchatMessage, NAMESPACE, State, XmppHandle};
-use crate::link::{DropReason, LinkId};
+use super::{Author, NAMESPACE, Post, State, XmppHandle};
+use crate::link::{Direction, DropReason, LinkId};
 use crate::names;
-use crate::status::Part;
+use crate::status::{Part, now_ms};
 
 /// The status code of an occupant's own presence (XEP-0045).
 const SELF_PRESENCE: &str = "110";
 /// The status code of a join that has created the room (XEP-0045).
 const ROOM_CREATED: &str = "201";
+/// The status code of a change of nickname (XEP-0045).
+const NICK_CHANGED: &str = "303";
 
 /// An event from XMPP, for the other network's side of the bridge.
 #[derive(Debug)]
@@ -37,8 +40,13 @@ pub(crate) enum Event {
 pub(crate) enum RoomEvent {
     Joined,
     Left,
+    /// The event's `nick` is the new nickname.
+    Renamed {
+        old_nick: String,
+        author: Author,
+    },
     Subject(String),
-    Message(Box<GroupchatMessage>),
+    Message(Box<Post>),
     /// A private message to the remote user whose id is `to`.
     PrivateMessage {
         to: String,
@@ -57,7 +65,7 @@ impl XmppHandle {
         let mut state = self.state.lock();
         let room = from.to_bare();
         let nick = from.resource().unwrap_or_default().to_owned();
-        let event = match (kind, state.rooms.get(&room), body) {
+        let (event, post) = match (kind, state.rooms.get(&room), body) {
             // If the bounced message awaits confirmation, record the error for the outbox.
             (MessageType::Error, ..) => {
                 let bounce = state.bounces.get_mut(stanza.id.as_deref()?)?;
@@ -65,8 +73,8 @@ impl XmppHandle {
                 return None;
             }
             (MessageType::Groupchat, Some(_), _) if to == self.own_jid => {
-                let event = self.on_room_message(&mut state, &room, &stanza.to_element().ok()?)?;
-                self.emit(Event::Room { room, nick, event });
+                let event = self.on_room_message(&mut state, &room, &nick, &stanza.to_element().ok()?)?;
+                self.emit_room_message(&mut state, Event::Room { room, nick, event });
                 return None;
             }
             // If the recipient is one of the bridge's occupants left over from an earlier connection, make that
@@ -76,44 +84,80 @@ impl XmppHandle {
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
             }
             // A private message from an occupant of a linked room. Notices from bridges are ignored.
-            (_, Some(_), Some(body))
-                if !nick.is_empty() && stanza.to_element().ok()?.child(NAMESPACE, "notice").is_none() =>
-            {
-                let event = Event::Room { room, nick, event: RoomEvent::PrivateMessage { to: remote_name(&to), body } };
+            (_, Some(linked_room), Some(_)) if !nick.is_empty() => {
+                let message = stanza.to_element().ok()?;
+                let is_notice = message.child(NAMESPACE, "notice").is_some();
+                if is_notice || linked_room.occupants.is_listed(&self.ignored_occupants, &nick, &message) {
+                    return None;
+                }
+                let post = Post::parse(&message, &room);
+                let private = RoomEvent::PrivateMessage { to: remote_name(&to), body: post.text.clone() };
+                let event = Event::Room { room, nick, event: private };
                 if to == self.own_jid {
                     self.drop_event(&event, DropReason::NoTarget, "the bridge itself reads no private messages");
                     return None;
                 }
-                event
+                (event, post)
             }
             (_, Some(_), _) => return None,
             // The sender is not a linked room, so this is a pubsub notification or a chat message.
-            (_, None, body) => match (stanza.to_element().ok()?.child(ns::PUBSUB_EVENT, "event"), body) {
-                (Some(event), _) => {
+            (_, None, body) => {
+                let message = stanza.to_element().ok()?;
+                if let Some(event) = message.child(ns::PUBSUB_EVENT, "event") {
                     self.on_notification(&mut state, &from, event.children().next()?);
                     return None;
                 }
-                (None, body) => {
-                    Event::Chat { from, to: remote_name(&to), body: body?, stanza: Box::new(stanza.clone()) }
-                }
-            },
+                body?;
+                let post = Post::parse(&message, &room);
+                (Event::Chat { from, to: remote_name(&to), body: post.text.clone(), stanza: Box::new(stanza) }, post)
+            }
         };
-        self.emit(event);
+        // The body of a reaction or retraction is only a fallback.
+        let obstacle =
+            if post.is_text() { post.obstacle() } else { Some("a bridge carries no private reactions or retractions") };
+        match obstacle {
+            Some(cause) => self.drop_event(&event, DropReason::Unsupported, cause),
+            None => self.emit(event),
+        }
         None
     }
 
+    /// Passes on a room's event, unless it is a message that no network can show or that is part of a loop.
+    fn emit_room_message(&self, state: &mut State, event: Event) {
+        if let Event::Room { room, nick, event: RoomEvent::Message(post) } = &event {
+            if let Some(cause) = post.obstacle() {
+                return self.drop_event(&event, DropReason::Unsupported, cause);
+            }
+            let is_looping = |room: &mut Room| room.loops.is_looping(Direction::ToRemote, nick, &post.text, now_ms());
+            if post.is_text()
+                && state.rooms.get_mut(room).is_some_and(is_looping)
+                && let Some(origin) = self.origin_of(&event)
+            {
+                return self.drop_looping_message(&origin, nick);
+            }
+        }
+        self.emit(event);
+    }
+
     /// Converts a message that a linked room has sent to the bridge's own occupant. `None` for the echo of a bridged
-    /// message, a copy, an empty message and an unchanged subject.
-    fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
-        let post = GroupchatMessage::parse(message, address);
+    /// message or of the bridge's own moderation, a copy, an ignored or empty message, and an unchanged subject.
+    fn on_room_message(
+        &self,
+        state: &mut State,
+        address: &BareJid,
+        nick: &str,
+        message: &Element,
+    ) -> Option<RoomEvent> {
+        let mut post = Post::parse(message, address);
         let room = state.rooms.get_mut(address)?;
+        let is_ignored = room.occupants.is_listed(&self.ignored_occupants, nick, message);
         if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text)
-            && post.body.is_empty()
+            && post.text.is_empty()
         {
             // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());
             let is_change = before.is_some_and(|it| it != subject);
-            if !is_change || self.has_bridge_marker(message) {
+            if !is_change || self.has_bridge_marker(message) || is_ignored {
                 return None;
             }
             return Some(RoomEvent::Subject(subject));
@@ -129,13 +173,16 @@ impl XmppHandle {
         // A room repeats messages in its history, and also live messages after a failure. Without a stanza id from the
         // room, a repeated live message looks like a user who writes the same text again, so it is relayed.
         let may_be_copy = message.child(ns::DELAY, "delay").is_some() || post.stanza_id != post.id;
-        if post.is_empty() {
+        let own_address = room.bridged_occupants.get(&self.own_jid).map(|nick| format!("{address}/{nick}"));
+        let is_own_moderation = nick.is_empty() && post.moderator.is_some() && post.moderator == own_address;
+        if post.is_empty() || is_ignored || is_own_moderation {
             return None;
         }
         let is_new = room.record_message(message.attribute("from").unwrap_or_default(), &post);
         if may_be_copy && !is_new {
             return None;
         }
+        post.author = room.occupants.author_of(nick, message);
         Some(RoomEvent::Message(post.into()))
     }
 
@@ -156,7 +203,7 @@ impl XmppHandle {
     }
 
     /// Completes the joins of the bridge's occupants, and tracks the room's other occupants. Returns an event if one of
-    /// those has joined or left.
+    /// those has joined, left or changed the nickname.
     fn on_room_presence(
         &self,
         room: &mut Room,
@@ -176,6 +223,9 @@ impl XmppHandle {
                 return None;
             }
             PresenceType::Available if has_status(SELF_PRESENCE) => {
+                if *to == self.own_jid {
+                    room.is_moderator = item_of(&element).is_some_and(|it| it.attribute("role") == Some("moderator"));
+                }
                 room.complete_join(to, Ok((nick.into(), has_status(ROOM_CREATED))));
                 return None;
             }
@@ -192,13 +242,19 @@ impl XmppHandle {
             // Only the bridge's own occupant tracks the room, and it ignores the occupants that represent remote users.
             _ if *to != self.own_jid || self.has_bridge_marker(&element) => return None,
             PresenceType::Available => {
-                let is_new_occupant = room.occupants.insert(nick.into());
+                let is_new_occupant = room.occupants.update(nick, &element);
                 // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
                 let has_bridge_joined = room.bridged_occupants.contains_key(to);
                 if !is_new_occupant || !has_bridge_joined {
                     return None;
                 }
                 RoomEvent::Joined
+            }
+            PresenceType::Unavailable if has_status(NICK_CHANGED) => {
+                let new_nick = item_of(&element)?.attribute("nick")?;
+                let event =
+                    RoomEvent::Renamed { old_nick: nick.into(), author: room.occupants.rename(nick, new_nick)? };
+                return Some(Event::Room { room: from.to_bare(), nick: new_nick.into(), event });
             }
             PresenceType::Unavailable => {
                 let was_occupant = room.occupants.remove(nick);

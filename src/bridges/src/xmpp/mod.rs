@@ -6,15 +6,19 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `incoming`, `post` | from stanzas to events; the parts of a room message |
+//! | `incoming`, `post`, `fallback` | from stanzas to events; the parts of a message; quotations |
+//! | `occupants`, `loops` | the people behind nicknames; messages that a second relay sends back |
 //! | `queue`, `outbox` | each link's actions; sending them until the server confirms them |
 //! | `drops` | the one path for dropped messages, and the notices to their senders |
 //! | `nodes` | subscriptions to pubsub nodes |
 //! | `rooms` | the room occupants that represent the bridge and remote users |
 
 mod drops;
+mod fallback;
 mod incoming;
+mod loops;
 mod nodes;
+mod occupants;
 mod outbox;
 mod post;
 mod queue;
@@ -38,7 +42,7 @@ use vesta_xmpp::payload::disco::Identity;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
 pub(crate) use self::incoming::{Event, RoomEvent};
-pub(crate) use self::post::{GroupchatMessage, OOB_NAMESPACE, REPLY_NAMESPACE};
+pub(crate) use self::post::{Author, OOB_NAMESPACE, Post, REPLY_NAMESPACE};
 pub(crate) use self::queue::{Action, Retry, Ticket};
 pub(crate) use self::rooms::{RemoteUser, RoomConfig};
 use crate::link::{DropReason, LinkId};
@@ -122,6 +126,8 @@ pub(crate) struct XmppHandle {
     connection_generation: watch::Sender<u64>,
     events: mpsc::Sender<Event>,
     links: Vec<LinkConfig>,
+    /// The nicknames, accounts and domains whose room messages are not relayed.
+    ignored_occupants: Vec<String>,
     queues: queue::Queues,
     notice_limit: Mutex<drops::NoticeLimit>,
 }
@@ -131,6 +137,7 @@ pub(crate) struct XmppHandle {
 pub(crate) fn build_component(
     config: &ComponentConfig,
     links: Vec<LinkConfig>,
+    ignored_occupants: &[String],
     mut status: Status,
 ) -> Result<(Arc<XmppHandle>, Events, impl Future<Output = Error> + use<>), String> {
     let (component, own_jid) = configure_component(config)?;
@@ -154,6 +161,7 @@ pub(crate) fn build_component(
         connection_generation: watch::Sender::new(0),
         events,
         links,
+        ignored_occupants: ignored_occupants.to_vec(),
         queues,
         notice_limit: Mutex::default(),
     });

@@ -5,7 +5,8 @@ use tokio::sync::{mpsc, watch};
 use vesta_xmpp::{BareJid, Element, Envelope, StanzaType, ns};
 
 use super::{QUEUE_CAPACITY, RemoteUser, XmppHandle, new_id};
-use crate::link::{DropReason, LinkId, Origin};
+use crate::link::{Direction, DropReason, LinkId, Origin};
+use crate::status::now_ms;
 
 /// A stanza to send, or a room to join or leave, on behalf of the other network.
 #[derive(Debug)]
@@ -155,18 +156,37 @@ impl XmppHandle {
 
     /// Queues the action in the slot that `permit` has reserved. Without a permit, the action is dropped.
     fn enqueue_with_permit(&self, queue: usize, permit: Option<mpsc::Permit<'_, Action>>, action: Action) -> Ticket {
+        // Queued actions are numbered from 1, so this ticket counts as finished at once.
+        let finished = Ticket { queue, number: 0 };
+        if let Some(origin) = &action.origin
+            && let Some(sender) = self.looping_sender(&action)
+        {
+            self.drop_looping_message(origin, sender);
+            return finished;
+        }
         let Some(permit) = permit else {
             if let Some(origin) = &action.origin {
                 self.drop_message(origin, DropReason::QueueFull, "too many messages wait for the XMPP server");
             }
-            // Queued actions are numbered from 1, so this ticket counts as finished at once.
-            return Ticket { queue, number: 0 };
+            return finished;
         };
         // The lock is held during the send, so that the ticket numbers follow the order of the queue.
         let mut counts = self.queues.queued_counts.lock();
         permit.send(action);
         counts[queue] += 1;
         Ticket { queue, number: counts[queue] }
+    }
+
+    /// The sender of a room message that a second relay has sent back.
+    fn looping_sender<'a>(&self, action: &'a Action) -> Option<&'a str> {
+        let ActionKind::RoomMessage(room, Some(sender), message) = &action.kind else { return None };
+        if action.origin.as_ref()?.is_incidental {
+            return None;
+        }
+        let text = vesta_client::stanza::body(message)?;
+        let is_looping =
+            self.state.lock().rooms.get_mut(room)?.loops.is_looping(Direction::ToXmpp, &sender.name, &text, now_ms());
+        is_looping.then_some(sender.id.as_str())
     }
 
     /// How many more actions fit into a link's queue.

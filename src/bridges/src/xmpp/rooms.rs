@@ -1,21 +1,24 @@
 //! Manages the bridge's occupants in linked rooms: its own, which receives the room's messages, and one for each remote
 //! user.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use vesta_client::{Error, stanza};
 use vesta_common::secret::Hidden;
-use vesta_common::text::truncated;
+use vesta_common::text::{strip_invalid_xml_chars, truncated};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaError, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
 
+use super::loops::LoopDetector;
+use super::occupants::Occupants;
 use super::outbox::is_temporary;
-use super::{GroupchatMessage, XmppHandle, new_id};
-use crate::link::LinkId;
+use super::{Action, Post, XmppHandle, new_id, new_message};
+use crate::link::{LinkId, Origin};
 use crate::names;
 use crate::recent::BoundedMap;
 use crate::status::{Part, now_ms};
@@ -25,6 +28,7 @@ const BRIDGED_OCCUPANTS_MAX: usize = 500;
 /// A longer name is truncated before it becomes a nickname.
 const NICK_BYTES_MAX: usize = 64;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
 /// After this many rejoin intervals, the bridge checks that it is still in the room.
 const INTERVALS_PER_SELF_PING: u64 = 20;
@@ -49,12 +53,19 @@ impl RoomConfig {
 }
 
 /// A user on the other network.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RemoteUser {
     /// The user's stable id on that network, from which the JID is derived.
     pub(crate) id: String,
     /// The preferred room nickname.
     pub(crate) name: String,
+}
+
+impl RemoteUser {
+    /// `suffix` keeps the nickname apart from those of XMPP users, who may be offline now.
+    pub(crate) fn new(id: &str, name: &str, suffix: &str) -> Self {
+        Self { id: id.into(), name: format!("{}{suffix}", truncated(name.trim(), NICK_BYTES_MAX)) }
+    }
 }
 
 /// The nickname, and whether the join has created the room.
@@ -66,9 +77,13 @@ pub(super) struct Room {
     /// The bridge's addresses that are in the room, with their nicknames.
     pub(super) bridged_occupants: HashMap<Jid, String>,
     pending_joins: HashMap<Jid, oneshot::Sender<JoinResult>>,
-    /// The nicknames of the occupants that do not belong to the bridge.
-    pub(super) occupants: HashSet<String>,
+    pub(super) occupants: Occupants,
+    /// Whether the bridge's own occupant is a moderator.
+    pub(super) is_moderator: bool,
     pub(super) subject: Option<String>,
+    /// The other network's topic, until the room's subject is known.
+    wanted_subject: Option<String>,
+    pub(super) loops: LoopDetector,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
     history_since_ms: Option<u64>,
     /// The hashes of recent messages, with which the bridge skips the history that it has already seen.
@@ -85,7 +100,10 @@ impl Room {
             bridged_occupants: Default::default(),
             pending_joins: Default::default(),
             occupants: Default::default(),
+            is_moderator: false,
             subject: Default::default(),
+            wanted_subject: None,
+            loops: Default::default(),
             history_since_ms: Default::default(),
             seen_messages: Default::default(),
             hasher: Default::default(),
@@ -97,7 +115,7 @@ impl Room {
     pub(super) fn reset(&mut self) {
         self.bridged_occupants = Default::default();
         self.pending_joins = Default::default();
-        self.occupants = Default::default();
+        self.occupants.clear();
     }
 
     /// Whether an address is in the room, or is joining it.
@@ -124,9 +142,9 @@ impl Room {
     }
 
     /// Records a message for deduplication, and advances `history_since_ms`. Returns whether the message is new.
-    pub(super) fn record_message(&mut self, from: &str, post: &GroupchatMessage) -> bool {
+    pub(super) fn record_message(&mut self, from: &str, post: &Post) -> bool {
         self.history_since_ms = self.history_since_ms.max(Some(now_ms().saturating_sub(HISTORY_OVERLAP_MS)));
-        self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
+        self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.text)), ())
     }
 
     /// The `<x/>` element of a join presence. It requests history only on a rejoin, and only if `wants_history`.
@@ -143,8 +161,11 @@ impl Room {
 }
 
 /// The problem to show in a link's status when the bridge itself cannot join the room.
-fn describe_join_error(error: Error) -> String {
+fn describe_join_error(error: Error, own_jid: &Jid) -> String {
     match error {
+        Error::Refused(error) if error.condition == Condition::RegistrationRequired => {
+            format!("cannot join the members-only room; make {} an admin of it", own_jid.bare_str())
+        }
         Error::Refused(error) if error.condition == Condition::NotAllowed => {
             format!("cannot join the room; create it if it is missing ({error})")
         }
@@ -168,7 +189,7 @@ impl XmppHandle {
         self.with_room(room, |it| it.bridged_occupants.remove(address)).ok()?
     }
 
-    pub(super) fn links_of_room(&self, room: &BareJid) -> impl Iterator<Item = LinkId> {
+    pub(crate) fn links_of_room(&self, room: &BareJid) -> impl Iterator<Item = LinkId> {
         (0..self.links.len()).filter(move |link| self.links[*link].room.as_ref().is_some_and(|it| it.room == *room))
     }
 
@@ -192,17 +213,87 @@ impl XmppHandle {
             if round.is_multiple_of(INTERVALS_PER_SELF_PING) && self.has_lost_room(room).await {
                 self.forget_occupant(room, &self.own_jid);
             }
+            self.discover_features(room).await;
             // `join` does nothing while the bridge is in the room.
             let outcome = self.join(room, &self.own_jid, self.status.protocol).await;
             if let Some(room) = self.state.lock().rooms.get_mut(room) {
                 room.is_unreachable = matches!(outcome, Err(Error::TimedOut(_)));
             }
-            let problem = outcome.err().map(describe_join_error);
+            let problem = outcome.err().map(|error| describe_join_error(error, &self.own_jid));
             for link in self.links_of_room(room) {
                 self.status.set_problem(Some(link), Part::Xmpp, problem.clone());
             }
+            self.send_wanted_subject(room);
             // Check again when the connection changes, or after the interval.
             let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
+        }
+    }
+
+    /// Asks whether the room has occupant ids, unless that is known.
+    async fn discover_features(&self, address: &BareJid) {
+        if self.state.lock().rooms.get(address).is_none_or(|room| room.occupants.has_ids.is_some()) {
+            return;
+        }
+        let query = Element::new(ns::DISCO_INFO, "query");
+        let request = self.request(IqType::Get, address.clone().into(), &query);
+        let has_ids = match tokio::time::timeout(DISCOVERY_TIMEOUT, request).await {
+            Ok(Ok(Some(info))) => info.children().any(|it| it.attribute("var") == Some(ns::OCCUPANT_ID)),
+            Ok(Err(error)) if !is_temporary(&error) && self.own_nick(address).is_some() => false,
+            // The join reports why the room is missing or unreachable.
+            _ => return,
+        };
+        if let Some(room) = self.state.lock().rooms.get_mut(address) {
+            room.occupants.has_ids = Some(has_ids);
+        }
+    }
+
+    pub(crate) fn is_moderator(&self, room: &BareJid) -> bool {
+        self.with_room(room, |it| it.is_moderator).unwrap_or(false)
+    }
+
+    /// Changes the room's subject to the other network's topic.
+    pub(crate) fn set_subject(&self, room: &BareJid, topic: &str) {
+        if let Some(room) = self.state.lock().rooms.get_mut(room) {
+            room.wanted_subject = None;
+        }
+        let link = self.links_of_room(room).next();
+        let mut change = new_message(MessageType::Groupchat, "");
+        change.append(&Element::new(ns::CLIENT, "subject").with_text(strip_invalid_xml_chars(topic)));
+        let origin = Origin::remote(link, None).incidental(true);
+        self.try_enqueue(link, Action::room_message(room, None, change).with_origin(origin));
+    }
+
+    /// Like [`XmppHandle::set_subject`], but waits until the bridge is in the room, and keeps a subject of which the
+    /// topic is only a shortened copy.
+    pub(crate) fn adopt_subject(&self, address: &BareJid, topic: &str) {
+        if let Some(room) = self.state.lock().rooms.get_mut(address) {
+            room.wanted_subject = Some(topic.into());
+        }
+        self.send_wanted_subject(address);
+    }
+
+    fn send_wanted_subject(&self, address: &BareJid) {
+        let take_change = |room: &mut Room| {
+            room.bridged_occupants.get(&self.own_jid)?;
+            let subject = room.subject.as_ref()?.replace(char::is_whitespace, " ");
+            room.wanted_subject.take().filter(|topic| !subject.starts_with(topic))
+        };
+        if let Ok(Some(topic)) = self.with_room(address, take_change) {
+            self.set_subject(address, &topic);
+        }
+    }
+
+    /// Makes all remote users leave their rooms.
+    pub(crate) fn remove_remote_users(&self) {
+        for (link, config) in self.links.iter().enumerate() {
+            let Some(RoomConfig { room, .. }) = &config.room else { continue };
+            let addresses = self.with_room(room, |it| Vec::from_iter(it.bridged_occupants.keys().cloned()));
+            for address in addresses.into_iter().flatten().filter(|it| *it != self.own_jid) {
+                self.try_enqueue(
+                    Some(link),
+                    Action::leave(room, &names::unescape(address.local().unwrap_or_default())),
+                );
+            }
         }
     }
 
@@ -240,7 +331,28 @@ impl XmppHandle {
             }
             self.leave(room, &other).await?;
         }
-        self.join(room, &address, &remote_user.name).await.map(|()| address)
+        match self.join(room, &address, &remote_user.name).await {
+            Err(Error::Refused(error)) if error.condition == Condition::RegistrationRequired => {
+                self.grant_membership(room, &address).await?;
+                self.join(room, &address, &remote_user.name).await?;
+            }
+            outcome => outcome?,
+        }
+        Ok(address)
+    }
+
+    /// Makes a remote user a member, which the room's owner allows by making the bridge an admin. The membership is
+    /// never revoked, because that could lift a ban.
+    async fn grant_membership(&self, room: &BareJid, address: &Jid) -> Result<(), Error> {
+        let item = Element::new(ns::MUC_ADMIN, "item").with("affiliation", "member").with("jid", address.bare_str());
+        let query = Element::new(ns::MUC_ADMIN, "query").with_child(item);
+        match self.request(IqType::Set, room.clone().into(), &query).await {
+            Err(Error::Refused(error)) if matches!(error.condition, Condition::Forbidden | Condition::NotAllowed) => {
+                let text = format!("the room is members-only; make {} an admin of it", self.own_jid.bare_str());
+                Err(StanzaError::new(Condition::RegistrationRequired).with_text(text).into())
+            }
+            outcome => outcome.map(drop),
+        }
     }
 
     /// Joins unless `address` is already in the room. If the room refuses the nickname, tries it with suffixes.
@@ -248,12 +360,14 @@ impl XmppHandle {
         if self.with_room(room, |it| it.bridged_occupants.contains_key(address))? {
             return Ok(());
         }
-        let name = truncated(name.trim(), NICK_BYTES_MAX);
         let name = if room.with_resource(name).is_ok() { name.to_owned() } else { names::escape(name) };
         let mut outcome = Ok(());
         let protocol_suffix = format!("|{}", self.status.protocol);
         let random_suffix = format!("|{}", &new_id()[..6]);
         for suffix in [String::new(), protocol_suffix, random_suffix] {
+            if !suffix.is_empty() && name.ends_with(&suffix) {
+                continue;
+            }
             outcome = self.try_join(room, address, &format!("{name}{suffix}")).await;
             let is_nick_refused = match &outcome {
                 Err(Error::Refused(error)) => matches!(error.condition, Condition::Conflict | Condition::JidMalformed),

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, free_address};
 use vesta_tests::http;
 use vesta_tests::pki::Ca;
-use vesta_tests::process::system_program;
+use vesta_tests::process::{Process, system_program};
 use vesta_tests::raw::RawConnection;
 
 use super::{
@@ -72,7 +72,7 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     let mut friar = connect_irc_user(plain, "Friar").await;
     romeo.join_room(ROOM, "romeo").await;
     friar.read_until("* romeo has joined").await;
-    let from_friar = format!("from='{ROOM}/Friar'");
+    let from_friar = format!("from='{ROOM}/Friar|irc'");
     romeo.expect_stanza(&["<presence", &from_friar]).await;
 
     friar.send(b"PRIVMSG #cell :\x0304caf\xe9 <&\x07\r\nPRIVMSG #cell :\x01ACTION prays\x01\r\nTOPIC #cell :Herbs\r\nPRIVMSG xmpp :romeo: psst\r\n").await;
@@ -84,7 +84,7 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     romeo.send(groupchat_xml("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
     romeo.send(groupchat_xml("2", "<body>/me sighs</body>"));
     romeo.send(groupchat_xml("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
-    romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
+    romeo.send(format!("<message to='{ROOM}/Friar|irc' type='chat'><body>a secret</body></message>"));
     let text = friar.read_until("<romeo> a secret\r\n").await;
     for part in [
         ":<romeo> one\r\n",
@@ -102,10 +102,10 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     );
     friar.send("NICK Laurence\r\n").await;
     romeo.expect_stanza(&[&from_friar, "type='unavailable'"]).await;
-    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/Laurence|irc'")]).await;
 
     ngircd.kill().await;
-    romeo.expect_stanza(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
+    romeo.expect_stanza(&[&format!("from='{ROOM}/Laurence|irc'"), "type='unavailable'"]).await;
     wait_for_bridge_status(&single.endpoints, "the outage to be reported", |it| it["status"] == "failing").await;
     let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
     let mut namesake = connect_irc_user(plain, "romeo").await;
@@ -116,10 +116,10 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     single.restart().await;
     let mut romeo = User::new_online(single.endpoints.client_config(&romeo.bare_jid, 0)).await;
     romeo.join_room(ROOM, "montague").await;
-    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
     namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
     romeo.expect_stanza(&[">again<"]).await;
-    romeo.expect_stanza(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
+    romeo.expect_stanza(&[&format!("from='{ROOM}/romeo|irc'"), "type='unavailable'"]).await;
     assert_eq!(
         http::fetch_metric(
             single.http_address,
@@ -130,13 +130,13 @@ async fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     );
 }
 
-#[tokio::test]
-#[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
-async fn the_bridge_logs_in_with_sasl() {
-    let directory = world_writable_directory();
-    let clients = free_address(None);
+/// Starts InspIRCd and Atheme, and registers the account `relay`. Also returns the connection that has registered it.
+pub(super) async fn start_inspircd_with_account(
+    path: &Path,
+    clients: SocketAddr,
+    extra_config: &str,
+) -> (Vec<Process>, RawConnection<TcpStream>) {
     let link = free_address(None);
-    let path = directory.path();
     let link_port = link.port();
     let modules =
         ["cap", "sasl", "services_account", "spanningtree"].map(|name| format!("<module name=\"{name}\">\n")).concat();
@@ -145,12 +145,12 @@ async fn the_bridge_logs_in_with_sasl() {
          <bind address=\"127.0.0.1\" port=\"{}\" type=\"clients\">\n<bind address=\"127.0.0.1\" port=\"{link_port}\" type=\"servers\">\n\
          <connect allow=\"*\" resolvehostnames=\"no\" useident=\"no\" localmax=\"20\" globalmax=\"20\">\n{modules}\
          <link name=\"services.example\" ipaddr=\"127.0.0.1\" port=\"{link_port}\" allowmask=\"127.0.0.0/8\" sendpass=\"link\" recvpass=\"link\">\n\
-         <uline server=\"services.example\">\n<sasl target=\"services.example\" requiressl=\"no\">\n",
+         <uline server=\"services.example\">\n<sasl target=\"services.example\" requiressl=\"no\">\n{extra_config}",
         clients.port()
     );
     let arguments =
         ["--nofork", "--nopid", "--runasroot", "--nolog", "--config", &write_file(path, "inspircd.conf", &config)];
-    let _inspircd = launch_system_program("inspircd", &arguments, path, clients).await;
+    let inspircd = launch_system_program("inspircd", &arguments, path, clients).await;
     let modules = [
         "protocol/inspircd",
         "backend/opensex",
@@ -189,7 +189,7 @@ async fn the_bridge_logs_in_with_sasl() {
         "-l",
         &log,
     ];
-    let _atheme = start_program("atheme", &system_program("unshare"), &arguments, &path.join("atheme.log"));
+    let atheme = start_program("atheme", &system_program("unshare"), &arguments, &path.join("atheme.log"));
     let mut owner = connect_irc_user(clients, "relay").await;
     Box::pin(wait_until("the services", async || {
         owner.send("ISON NickServ\r\nPING :asked\r\n").await;
@@ -198,7 +198,15 @@ async fn the_bridge_logs_in_with_sasl() {
     .await;
     owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
     owner.read_until("registered").await;
+    (vec![inspircd, atheme], owner)
+}
 
+#[tokio::test]
+#[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
+async fn the_bridge_logs_in_with_sasl() {
+    let directory = world_writable_directory();
+    let clients = free_address(None);
+    let (_processes, mut owner) = start_inspircd_with_account(directory.path(), clients, "").await;
     let (single, file) = start_server_with_bridge_config(
         "irc",
         &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'"),

@@ -100,7 +100,7 @@ async fn announced_case_mapping_and_lengths_are_obeyed_and_notices_are_limited()
     let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
     romeo.join_room(ROOM, "romeo").await;
     answer(server, "NICK a-very-long\r", ":ann{m}!u@h PRIVMSG #a{1} :folded\r\n").await;
-    romeo.expect_stanza(&["/Ann[m]'", ">folded<"]).await;
+    romeo.expect_stanza(&["/Ann[m]|irc'", ">folded<"]).await;
     romeo.send(groupchat_text(&"x".repeat(350)));
     assert!(answer(server, "PRIVMSG", "404 a-very-l1 #A{1} :Moderated\r\n").await.len() < 220);
     answer(server, "PING :1", "PONG irc.example :1\r\n:op!u@h KICK #A{1} A-VERY-L1 :out\r\n").await;

@@ -61,7 +61,7 @@ async fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
     let matrix_event_id = juliet.send("send/m.room.message", reply).await;
     let bridged_message = romeo
         .expect_stanza(&[
-            &format!("from='{ROOM}/Juliet C.'"),
+            &format!("from='{ROOM}/Juliet C.|matrix'"),
             "Ay &lt;me",
             &format!("<reply xmlns='urn:xmpp:reply:0' id='{}'", stanza_id(&echo)),
         ])

@@ -172,5 +172,6 @@ bridge-drop-reason = Grund
     .no_target = Kein Empfänger oder keine Route
     .unsupported = Nicht unterstützt
     .malformed = Nicht lesbar
+    .loop = Von einem zweiten Relay zurückgesendet
 
 extension-state-in-file = In der Datei festgelegt

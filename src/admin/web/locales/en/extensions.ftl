@@ -170,5 +170,6 @@ bridge-drop-reason = Reason
     .no_target = No recipient or route
     .unsupported = Not supported
     .malformed = Unreadable
+    .loop = Sent back by a second relay
 
 extension-state-in-file = Set in the file

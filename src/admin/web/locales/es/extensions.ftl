@@ -172,5 +172,6 @@ bridge-drop-reason = Motivo
     .no_target = Sin destinatario o ruta
     .unsupported = No admitido
     .malformed = Ilegible
+    .loop = Devuelto por un segundo repetidor
 
 extension-state-in-file = Definido en el archivo
