@@ -7,6 +7,7 @@ mod matrix_links;
 mod mqtt;
 mod mqtt_limits;
 mod mqtt_sessions;
+mod scenarios;
 mod synapse;
 
 use std::net::SocketAddr;

@@ -122,6 +122,13 @@ impl MatrixUser {
         self.room = upgraded["replacement_room"].as_str().expect("an id").into();
     }
 
+    pub(super) async fn set_power(&self, user: &str, level: u32) {
+        let path = format!("rooms/{}/state/m.room.power_levels", self.room);
+        let mut levels = self.request_json(Method::GET, &path, Value::Null).await;
+        levels["users"][user] = level.into();
+        self.request_json(Method::PUT, &path, levels).await;
+    }
+
     /// `verb` is `invite`, `kick` or `ban`.
     pub(super) async fn change_membership(&self, verb: &str, user: &str) {
         self.request_json(Method::POST, &format!("rooms/{}/{verb}", self.room), json!({ "user_id": user })).await;
