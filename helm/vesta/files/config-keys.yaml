@@ -134,6 +134,8 @@ bridges.irc.component.host: text
 bridges.irc.component.secret: text
 bridges.irc.component.secret_file: text
 bridges.irc.component.server: text
+bridges.irc.ignore: text
+bridges.irc.ignore_xmpp: text
 bridges.irc.line_interval: text
 bridges.irc.links: table
 bridges.irc.links.channel: text
@@ -141,6 +143,7 @@ bridges.irc.links.channel_key: text
 bridges.irc.links.room: text
 bridges.irc.links.room_password: text
 bridges.irc.nick: text
+bridges.irc.nick_suffix: text
 bridges.irc.password: text
 bridges.irc.password_file: text
 bridges.irc.url: text
@@ -154,11 +157,14 @@ bridges.matrix.component.host: text
 bridges.matrix.component.secret: text
 bridges.matrix.component.secret_file: text
 bridges.matrix.component.server: text
+bridges.matrix.ignore: text
+bridges.matrix.ignore_xmpp: text
 bridges.matrix.links: table
 bridges.matrix.links.matrix: text
 bridges.matrix.links.room: text
 bridges.matrix.links.room_password: text
 bridges.matrix.listen: text
+bridges.matrix.nick_suffix: text
 bridges.matrix.private_ranges: text
 bridges.matrix.public_url: text
 bridges.matrix.server_name: text
@@ -175,6 +181,7 @@ bridges.mqtt.component.host: text
 bridges.mqtt.component.secret: text
 bridges.mqtt.component.secret_file: text
 bridges.mqtt.component.server: text
+bridges.mqtt.ignore_xmpp: text
 bridges.mqtt.password: text
 bridges.mqtt.password_file: text
 bridges.mqtt.routes: table
