@@ -3,7 +3,7 @@
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, ns};
 
-use crate::extension::{Subscription, parse_message_with_namespace};
+use crate::extension::{Subscription, not_found_as_none, parse_message_with_namespace};
 use crate::{Client, Error};
 
 /// An item of a node.
@@ -193,7 +193,6 @@ impl Node {
 
     /// Publishes an item to a node with these options, and first reconfigures or creates the node if that is needed.
     /// `access_model` must be among them.
-    #[cfg(feature = "omemo")]
     pub(crate) async fn publish_configured(
         &self,
         id: &str,
@@ -203,7 +202,7 @@ impl Node {
         match self.publish_with(Some(id), payload.clone(), options).await {
             // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {
-                let is_node_missing = crate::extension::not_found_as_none(self.configure(options).await)?.is_none();
+                let is_node_missing = not_found_as_none(self.configure(options).await)?.is_none();
                 if is_node_missing {
                     self.create(options).await?;
                 }
