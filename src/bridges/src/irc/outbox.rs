@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use crate::link::{DropReason, Origin};
+use crate::link::Origin;
 
 /// A PING closes a batch of this size even if further messages wait.
 const BATCH_MESSAGES_MAX: usize = 32;
@@ -21,42 +21,20 @@ pub(super) struct Message {
     pub(super) lines: Vec<String>,
 }
 
-/// The errors for one target in one batch.
-struct Refusal {
+struct SentMessage {
     target: String,
-    line_count: usize,
-    text: String,
+    origin: Option<Origin>,
+    /// The number of its lines that no error has been attributed to.
+    unrefused_lines: usize,
+    refusal: Option<String>,
 }
 
 /// Sent messages that one PONG confirms.
 #[derive(Default)]
 struct Batch {
-    messages: Vec<Message>,
-    refusals: Vec<Refusal>,
+    messages: Vec<SentMessage>,
     /// The token of the PING that has closed the batch.
     ping: Option<u64>,
-}
-
-/// A message, and why it has not arrived.
-pub(super) type Verdict = (Origin, Option<(DropReason, String)>);
-
-impl Batch {
-    /// An error does not identify its line. So if only some lines for a target are refused, each of several messages
-    /// may have arrived.
-    fn failure_of(&self, message: &Message) -> Option<(DropReason, String)> {
-        let refusal = self.refusals.iter().find(|it| it.target == message.target)?;
-        let line_count: usize =
-            self.messages.iter().filter(|it| it.target == message.target).map(|it| it.lines.len()).sum();
-        let Refusal { target, text, .. } = refusal;
-        if refusal.line_count >= line_count || line_count == message.lines.len() {
-            Some((DropReason::Refused, format!("the IRC server refused the message for {target}: {text}")))
-        } else {
-            Some((
-                DropReason::Unconfirmed,
-                format!("the IRC server refused one of several messages for {target}: {text}"),
-            ))
-        }
-    }
 }
 
 #[derive(Default)]
@@ -120,31 +98,30 @@ impl Outbox {
         if !is_open {
             self.unconfirmed.push_back(Batch::default());
         }
-        self.lines.extend(message.lines.iter().cloned());
-        self.unconfirmed.back_mut()?.messages.push(message);
+        let Message { target, origin, lines } = message;
+        let sent = SentMessage { target, origin, unrefused_lines: lines.len(), refusal: None };
+        self.unconfirmed.back_mut()?.messages.push(sent);
+        self.lines.extend(lines);
         self.lines.pop_front()
     }
 
-    /// Attributes an error to the targets that it may be about, in the oldest unconfirmed batch.
+    /// Attributes an error to a message of the oldest unconfirmed batch. An error does not identify its line, so it
+    /// counts for the last one that has been sent to its target.
     pub(super) fn on_error(&mut self, is_about: impl Fn(&str) -> bool, text: &str) {
-        let Some(Batch { messages, refusals, .. }) = self.unconfirmed.front_mut() else { return };
-        for Message { target, .. } in messages.iter().filter(|it| is_about(&it.target)) {
-            if refusals.iter().all(|it| it.target != *target) {
-                refusals.push(Refusal { target: target.clone(), line_count: 0, text: text.into() });
-            }
-        }
-        for refusal in refusals.iter_mut().filter(|it| is_about(&it.target)) {
-            refusal.line_count += 1;
+        let Some(batch) = self.unconfirmed.front_mut() else { return };
+        if let Some(message) = batch.messages.iter_mut().rfind(|it| it.unrefused_lines > 0 && is_about(&it.target)) {
+            message.unrefused_lines -= 1;
+            message.refusal = Some(format!("the IRC server refused the message for {}: {text}", message.target));
         }
     }
 
-    /// Returns the messages that a PONG settles.
-    pub(super) fn on_pong(&mut self, token: u64) -> Vec<Verdict> {
-        let mut verdicts = Vec::new();
+    /// Returns the messages that a PONG settles, each with its refusal if it has one.
+    pub(super) fn on_pong(&mut self, token: u64) -> Vec<(Origin, Option<String>)> {
+        let mut outcomes = Vec::new();
         while let Some(batch) = self.unconfirmed.pop_front_if(|it| it.ping.is_some_and(|ping| ping <= token)) {
-            verdicts.extend(batch.messages.iter().filter_map(|it| Some((it.origin.clone()?, batch.failure_of(it)))));
+            outcomes.extend(batch.messages.into_iter().filter_map(|it| Some((it.origin?, it.refusal))));
         }
-        verdicts
+        outcomes
     }
 
     /// Returns the unconfirmed messages. They are not sent again, because one of them may have caused the disconnect.
@@ -175,9 +152,7 @@ mod tests {
         for refused in ["#b", "#b", "#c"] {
             outbox.on_error(|target| target == refused, "no");
         }
-        let reasons = Vec::from_iter(outbox.on_pong(1).into_iter().map(|(_, failure)| failure.map(|it| it.0)));
-        let refused = Some(DropReason::Refused);
-        let unconfirmed = Some(DropReason::Unconfirmed);
-        assert_eq!(reasons, [None, refused, refused, unconfirmed, unconfirmed]);
+        let is_refused = Vec::from_iter(outbox.on_pong(1).into_iter().map(|(_, refusal)| refusal.is_some()));
+        assert_eq!(is_refused, [false, true, true, false, true]);
     }
 }

@@ -174,9 +174,9 @@ impl Relay {
     fn on_pong(&mut self, xmpp: &XmppHandle, line: &Line) {
         // The batches' tokens begin at 1. The token of a keep-alive PING is not a number, and settles no batch.
         let token = line.last_parameter().parse().unwrap_or(0);
-        for (origin, failure) in self.outbox.on_pong(token) {
-            match failure {
-                Some((reason, cause)) => xmpp.drop_message(&origin, reason, &cause),
+        for (origin, refusal) in self.outbox.on_pong(token) {
+            match refusal {
+                Some(cause) => xmpp.drop_message(&origin, DropReason::Refused, &cause),
                 None => xmpp.status.count_delivered(&origin),
             }
         }
@@ -310,6 +310,7 @@ impl Relay {
     /// Queues the IRC lines for an event from XMPP.
     pub(super) fn on_event(&mut self, xmpp: &XmppHandle, event: &Event) {
         match event {
+            Event::Room { room, event: RoomEvent::Message(post), .. } if xmpp.is_removed(room, post) => {}
             Event::Room { room, nick, event: room_event } => {
                 let Some(link) = self.channels.iter().position(|it| it.room == *room) else { return };
                 let nick = author_name(nick);
@@ -338,7 +339,7 @@ impl Relay {
         }
         match event {
             RoomEvent::Joined => announcements.on_join(nick),
-            RoomEvent::Left => announcements.on_leave(nick),
+            RoomEvent::Left(_) => announcements.on_leave(nick),
             RoomEvent::Renamed { old_nick, .. } => {
                 announcements.on_leave(&author_name(old_nick));
                 announcements.on_join(nick);
@@ -369,7 +370,7 @@ impl Relay {
         }
         let name = &channel.name;
         let (target, text) = match event {
-            RoomEvent::Joined | RoomEvent::Left | RoomEvent::Renamed { .. } => return None,
+            RoomEvent::Joined | RoomEvent::Left(_) | RoomEvent::Renamed { .. } => return None,
             RoomEvent::Subject(subject) => return Some(self.topic_command(name, subject, report_loss)),
             RoomEvent::Message(post) if !post.is_text() => {
                 return discard(DropReason::Unsupported, "IRC has no reactions or retractions");

@@ -23,7 +23,10 @@ pub(super) fn decode(bytes: &[u8]) -> String {
         let Some(first_byte) = chunk.invalid().first() else { break };
         let begins_character = (0xc2..=0xf4).contains(first_byte);
         let is_cut_start = has_utf8 && !begins_character && text.chars().all(|it| it == char::REPLACEMENT_CHARACTER);
-        let is_cut_end = may_be_cut && begins_character && bytes.len() - position <= CUT_MARGIN_BYTES;
+        // These begin punctuation, currency signs and emoji, and are rare in Windows-1252.
+        let is_part_of_symbol = matches!(chunk.invalid(), [0xe2 | 0xf0, _, ..]);
+        let is_cut_end =
+            (may_be_cut || is_part_of_symbol) && begins_character && bytes.len() - position <= CUT_MARGIN_BYTES;
         if is_cut_start || is_cut_end {
             text.push(char::REPLACEMENT_CHARACTER);
         } else {
@@ -98,6 +101,7 @@ mod tests {
         for (bytes, text) in [
             (&b"5 \x80, \x93caf\xe9\x94"[..], "5 €, “café”"),
             (b"caf\xe9", "café"),
+            (b"abc \xe2\x82", "abc \u{fffd}"),
             (b"\xd0\xb4\xd0\xb0\xd0", "да\u{fffd}"),
             (b"\xd0\xb4\xd0\xb0\xe2\x82[CUT]", "да\u{fffd}[CUT]"),
             (b"\xb4\xd0\xb0", "\u{fffd}а"),

@@ -301,9 +301,9 @@ async fn dispatch(xmpp: &XmppHandle, events: &mut Events, queues: &[mpsc::Sender
     while let Some(event) = events.recv().await {
         let link = match &event {
             Event::Notice { link, .. } => *link,
-            Event::Room { room, event: RoomEvent::Message(_) | RoomEvent::Renamed { .. }, .. } => {
-                xmpp.links_of_room(room).next()
-            }
+            Event::Room {
+                room, event: RoomEvent::Message(_) | RoomEvent::Left(_) | RoomEvent::Renamed { .. }, ..
+            } => xmpp.links_of_room(room).next(),
             _ => None,
         };
         let Some(link) = link else {

@@ -9,7 +9,7 @@ use ruma_events::room::message::{MessageType, Relation, ReplacementMetadata, Roo
 use serde_json::json;
 use vesta_common::text::truncated;
 
-use super::api::ApiError;
+use super::api::{Api, ApiError, split_refusal};
 use super::relations::{Record, SentMessage};
 use super::to_html::to_html;
 use super::{LinkedRoom, Service, digest};
@@ -57,6 +57,7 @@ impl Service {
             Event::Room { nick, event: RoomEvent::Renamed { old_nick, author }, .. } => {
                 return self.on_rename(xmpp, link, old_nick, nick, author).await;
             }
+            Event::Room { nick, event: RoomEvent::Left(author), .. } => return self.on_leave(link, nick, author).await,
             _ => return Ok(()),
         };
         let Some(origin) = xmpp.origin_of(event) else { return Ok(()) };
@@ -115,6 +116,9 @@ impl Service {
                 let Some((redactor, event)) = self.redaction_for(xmpp, link, user, post, target) else {
                     return Ok(PostOutcome::UnknownTarget);
                 };
+                for edit in self.edits_of(link, &event).await? {
+                    self.redact(link, &redactor, &edit, &digest(&[&transaction, &edit])).await?;
+                }
                 self.redact(link, &redactor, &event, &transaction).await?;
             }
             (_, Some((target, wanted))) => {
@@ -205,6 +209,19 @@ impl Service {
             }
         }
         text_content(text, post.is_unstyled)
+    }
+
+    /// The newest edits of an event. Each holds a text, which a redaction of the event leaves on the homeserver.
+    async fn edits_of(&self, link: &LinkedRoom, event: &str) -> Result<Vec<String>, ApiError> {
+        let path = ["client", "v1", "rooms", &link.id, "relations", event, "m.replace"];
+        let request = self.api.request(Method::GET, &path, &[("limit", "100")])?;
+        let edits = split_refusal(Api::send(request).await)?.unwrap_or_default();
+        Ok(edits["chunk"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it["event_id"].as_str().map(Into::into))
+            .collect())
     }
 
     async fn redact(&self, link: &LinkedRoom, user: &str, event: &str, transaction: &str) -> Result<(), ApiError> {

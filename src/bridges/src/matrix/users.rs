@@ -86,7 +86,7 @@ impl Service {
             Some(puppet) => puppet.user,
             None => {
                 // The room may have had no occupant ids before, or an earlier release has not used them.
-                self.remove_user_of_nick(link, nick).await?;
+                self.remove_user(link, &hash_of_nick(link, nick)).await?;
                 self.new_user_id(nick, &hash)
             }
         };
@@ -115,7 +115,7 @@ impl Service {
         new_nick: &str,
         author: &Author,
     ) -> Result<(), ApiError> {
-        self.remove_user_of_nick(link, old_nick).await?;
+        self.remove_user(link, &hash_of_nick(link, old_nick)).await?;
         let puppet = self.find_puppet(link, &hash_of_person(link, new_nick, author)).await?;
         if puppet.is_some_and(|it| self.is_joined(link, &it.user)) {
             self.ensure_matrix_user(xmpp, link, new_nick, author).await?;
@@ -123,8 +123,13 @@ impl Service {
         Ok(())
     }
 
-    async fn remove_user_of_nick(&self, link: &LinkedRoom, nick: &str) -> Result<(), ApiError> {
-        let puppet = self.find_puppet(link, &hash_of_nick(link, nick)).await?;
+    /// The person's user leaves too, and joins again with their next message.
+    pub(super) async fn on_leave(&self, link: &LinkedRoom, nick: &str, author: &Author) -> Result<(), ApiError> {
+        self.remove_user(link, &hash_of_person(link, nick, author)).await
+    }
+
+    async fn remove_user(&self, link: &LinkedRoom, hash: &str) -> Result<(), ApiError> {
+        let puppet = self.find_puppet(link, hash).await?;
         if let Some(Puppet { user, .. }) = puppet.filter(|it| self.is_joined(link, &it.user)) {
             self.api.call(Method::POST, &["rooms", &link.id, "leave"], Some(&user), &json!({})).await?;
             self.state.lock().user_is_joined.insert((link.id.clone(), user), false);

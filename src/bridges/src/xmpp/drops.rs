@@ -53,7 +53,7 @@ impl XmppHandle {
         match event {
             Event::Room { room, nick, event } => {
                 let (is_text, is_reaction) = match event {
-                    RoomEvent::Joined | RoomEvent::Left | RoomEvent::Renamed { .. } => return None,
+                    RoomEvent::Joined | RoomEvent::Left(_) | RoomEvent::Renamed { .. } => return None,
                     RoomEvent::Message(post) => (post.is_text(), post.reactions.is_some()),
                     RoomEvent::Subject(_) | RoomEvent::PrivateMessage { .. } => (false, false),
                 };

@@ -39,7 +39,7 @@ pub(crate) enum Event {
 #[derive(Debug)]
 pub(crate) enum RoomEvent {
     Joined,
-    Left,
+    Left(Author),
     /// The event's `nick` is the new nickname.
     Renamed {
         old_nick: String,
@@ -162,6 +162,9 @@ impl XmppHandle {
             }
             return Some(RoomEvent::Subject(subject));
         }
+        if !post.text.is_empty() {
+            room.messages.record_nick(nick, &post);
+        }
         if self.has_bridge_marker(message) {
             // The room has echoed one of the bridge's own messages. Record the id that the room has given it.
             if state.stanza_id_by_own_id.get(&post.id).is_none() {
@@ -183,6 +186,7 @@ impl XmppHandle {
             return None;
         }
         post.author = room.occupants.author_of(nick, message);
+        room.messages.complete(nick, &mut post);
         Some(RoomEvent::Message(post.into()))
     }
 
@@ -256,13 +260,7 @@ impl XmppHandle {
                     RoomEvent::Renamed { old_nick: nick.into(), author: room.occupants.rename(nick, new_nick)? };
                 return Some(Event::Room { room: from.to_bare(), nick: new_nick.into(), event });
             }
-            PresenceType::Unavailable => {
-                let was_occupant = room.occupants.remove(nick);
-                if !was_occupant {
-                    return None;
-                }
-                RoomEvent::Left
-            }
+            PresenceType::Unavailable => RoomEvent::Left(room.occupants.remove(nick)?),
             _ => return None,
         };
         Some(Event::Room { room: from.to_bare(), nick: nick.into(), event })

@@ -13,29 +13,38 @@ use crate::link::Direction;
 use crate::recent::BoundedMap;
 
 /// Relays put their names at the start of a message.
-const HEAD_BYTES: usize = 300;
+const HEAD_BYTES: usize = 400;
 /// A relay may shorten a longer name.
 const NAME_BYTES_MAX: usize = 30;
-/// One text may pass this often in each direction without a pause.
-const REPETITIONS_MAX: u32 = 8;
-const PAUSE_MS: u64 = 5_000;
 
-/// Whether the first line has its sender's name twice, each time in the form in which relays name an author.
+/// How often one text may pass in each direction without a pause.
+struct Limit {
+    repetitions: u32,
+    pause_ms: u64,
+}
+
+/// The first stops a relay that is faster than any person, and the second a slow one.
+const LIMITS: [Limit; 2] = [Limit { repetitions: 8, pause_ms: 300 }, Limit { repetitions: 100, pause_ms: 5_000 }];
+
+/// Splits `<name>`, `[name]` or `name:` off the start of a text.
+fn split_label(text: &str) -> Option<(&str, &str)> {
+    let text = text.trim_start_matches(' ');
+    if let Some(rest) = text.strip_prefix('<') {
+        rest.split_once("> ")
+    } else if let Some(rest) = text.strip_prefix('[') {
+        rest.split_once("] ")
+    } else {
+        text.split_once(": ").filter(|(name, _)| !name.contains(' '))
+    }
+}
+
+/// Whether the labels at the start of a text name its sender twice.
 fn names_its_sender_twice(sender: &str, text: &str) -> bool {
     let name = truncated(sender, NAME_BYTES_MAX);
-    if name.is_empty() {
-        return false;
-    }
     // Relays put a zero-width space into a name, so that its owner is not notified.
     let head = truncated(text, HEAD_BYTES).lines().next().unwrap_or_default().replace('\u{200b}', "");
-    let is_label = |&(at, _): &(usize, &str)| {
-        let before = &head[..at];
-        let after = &head[at + name.len()..];
-        let is_whole = name.len() < sender.len() || !after.starts_with(char::is_alphanumeric);
-        let begins_word = !before.ends_with(char::is_alphanumeric);
-        (before.ends_with(['<', '[']) && is_whole) || (begins_word && after.starts_with(['>', ']', ':']))
-    };
-    head.match_indices(name).filter(is_label).count() >= 2
+    let labels = std::iter::successors(split_label(&head), |(_, rest)| split_label(rest));
+    !name.is_empty() && labels.filter(|(label, _)| truncated(label, NAME_BYTES_MAX) == name).count() >= 2
 }
 
 /// How often a text has passed since its last pause.
@@ -46,9 +55,22 @@ struct Repetitions {
     last_at_ms: u64,
 }
 
+impl Repetitions {
+    fn with_one_more(self, direction: Direction, limit: &Limit, now_ms: u64) -> Self {
+        let has_paused = now_ms.abs_diff(self.last_at_ms) >= limit.pause_ms;
+        let mut next = Self { last_at_ms: now_ms, ..if has_paused { Self::default() } else { self } };
+        match direction {
+            Direction::ToXmpp => next.to_xmpp = next.to_xmpp.saturating_add(1),
+            Direction::ToRemote => next.to_remote = next.to_remote.saturating_add(1),
+        }
+        next
+    }
+}
+
 #[derive(Default)]
 pub(super) struct LoopDetector {
-    by_text: BoundedMap<u64, Repetitions>,
+    /// One count for each of `LIMITS`.
+    by_text: BoundedMap<u64, [Repetitions; 2]>,
     hasher: RandomState,
 }
 
@@ -59,14 +81,16 @@ impl LoopDetector {
             return true;
         }
         let key = self.hasher.hash_one(text);
-        let earlier = self.by_text.get(&key).filter(|it| now_ms.abs_diff(it.last_at_ms) < PAUSE_MS);
-        let mut repetitions = Repetitions { last_at_ms: now_ms, ..earlier.copied().unwrap_or_default() };
-        match direction {
-            Direction::ToXmpp => repetitions.to_xmpp = repetitions.to_xmpp.saturating_add(1),
-            Direction::ToRemote => repetitions.to_remote = repetitions.to_remote.saturating_add(1),
+        let mut counts = self.by_text.get(&key).copied().unwrap_or_default();
+        for (count, limit) in counts.iter_mut().zip(&LIMITS) {
+            *count = count.with_one_more(direction, limit, now_ms);
+            // A dropped message is not recorded, so the text passes again after one pause.
+            if count.to_xmpp.min(count.to_remote) > limit.repetitions {
+                return true;
+            }
         }
-        self.by_text.insert(key, repetitions);
-        repetitions.to_xmpp.min(repetitions.to_remote) > REPETITIONS_MAX
+        self.by_text.insert(key, counts);
+        false
     }
 }
 
@@ -84,19 +108,25 @@ mod tests {
             ("Ann", "Ann here. Ann is back", false),
             ("Ann", "<Ann> a pasted\n<Ann> log", false),
             ("Ann", "<Anna> <Anne> <JoAnn> hi", false),
-            ("", "<> <>", false),
+            ("Ann", "log: <Ann> hi <Bob> yo <Ann> bye", false),
+            ("Ann", "Ann: you said \"Ann: hi\"", false),
+            ("", "<> <> hi", false),
         ] {
             assert_eq!(LoopDetector::default().is_looping(Direction::ToRemote, sender, text, 0), is_loop, "{text}");
         }
     }
 
+    /// How many rounds pass, in which one text goes to the other network and comes back at once.
+    fn passed_rounds(round_ms: u64) -> usize {
+        let mut detector = LoopDetector::default();
+        let mut passes = |direction, round| !detector.is_looping(direction, "lamp", "ON", round * round_ms);
+        (0..200).take_while(|round| passes(Direction::ToRemote, *round) && passes(Direction::ToXmpp, *round)).count()
+    }
+
     #[test]
     fn one_text_is_a_loop_only_while_it_keeps_passing_in_both_directions() {
+        assert_eq!([20, 800, 6_000].map(passed_rounds), [8, 100, 200]);
         let mut detector = LoopDetector::default();
         assert!((0..1_000).all(|ms| !detector.is_looping(Direction::ToXmpp, "door", "open", ms)));
-        let passed = (1_000..1_020).filter(|ms| !detector.is_looping(Direction::ToRemote, "Ann", "open", *ms)).count();
-        assert_eq!(passed, REPETITIONS_MAX as usize);
-        assert!(detector.is_looping(Direction::ToXmpp, "door", "open", 1_020));
-        assert!(!detector.is_looping(Direction::ToXmpp, "door", "open", 1_020 + PAUSE_MS));
     }
 }

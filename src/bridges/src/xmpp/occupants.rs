@@ -52,9 +52,10 @@ impl Occupants {
         is_new
     }
 
-    /// Returns whether there was such an occupant.
-    pub(super) fn remove(&mut self, nick: &str) -> bool {
-        self.by_nick.remove(nick).is_some()
+    /// Returns the person who has left.
+    pub(super) fn remove(&mut self, nick: &str) -> Option<Author> {
+        let occupant = self.by_nick.remove(nick)?;
+        Some(self.identify(occupant.occupant_id.clone(), Some(&occupant)))
     }
 
     /// Returns the person who has changed the nickname.

@@ -262,7 +262,11 @@ impl XmppHandle {
                     "{recipient} refused the message: {}",
                     refusal.text.as_deref().unwrap_or(refusal.condition.name())
                 );
-                self.drop_message(&origin.clone().incidental(is_incidental), DropReason::Refused, &cause);
+                let is_large = action.stanza().is_some_and(|it| it.content.len() > PORTABLE_CONTENT_BYTES);
+                let is_too_large =
+                    is_large && refusal.condition == Condition::PolicyViolation && refusal.kind != ErrorType::Wait;
+                let reason = if is_too_large { DropReason::TooLarge } else { DropReason::Refused };
+                self.drop_message(&origin.clone().incidental(is_incidental), reason, &cause);
             }
             (Some(origin), ..) => self.drop_message(origin, DropReason::Unconfirmed, &format!("{recipient}: {error}")),
             (None, ActionKind::Join(_, user), _) => {

@@ -6,6 +6,7 @@ use super::fallback::split_off_quotation;
 
 pub(crate) const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
 pub(crate) const OOB_NAMESPACE: &str = "jabber:x:oob";
+const SPOILER_NAMESPACE: &str = "urn:xmpp:spoiler:0";
 const STYLING_NAMESPACE: &str = "urn:xmpp:styling:0";
 /// The wrapper of a retraction in XEP-0424 0.3 and XEP-0425 0.2.
 const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
@@ -82,7 +83,10 @@ impl Post {
             message.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text);
         let id = message.attribute("id").unwrap_or_default();
         let body = message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
-        let (text, quotation) = split_off_quotation(message, &body);
+        let (mut text, quotation) = split_off_quotation(message, &body);
+        if message.child(SPOILER_NAMESPACE, "spoiler").is_some() && !text.is_empty() {
+            text.insert_str(0, "[spoiler] ");
+        }
         let reply = message.child(REPLY_NAMESPACE, "reply");
         let replied_occupant = owned(reply, "to").and_then(|to| Jid::parse(&to).ok());
         let retraction = retraction_of(message);

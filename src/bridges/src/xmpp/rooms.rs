@@ -15,6 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
 
 use super::loops::LoopDetector;
+use super::messages::RecentMessages;
 use super::occupants::Occupants;
 use super::outbox::is_temporary;
 use super::{Action, Post, XmppHandle, new_id, new_message};
@@ -83,6 +84,7 @@ pub(super) struct Room {
     pub(super) subject: Option<String>,
     /// The other network's topic, until the room's subject is known.
     wanted_subject: Option<String>,
+    pub(super) messages: RecentMessages,
     pub(super) loops: LoopDetector,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
     history_since_ms: Option<u64>,
@@ -103,6 +105,7 @@ impl Room {
             is_moderator: false,
             subject: Default::default(),
             wanted_subject: None,
+            messages: Default::default(),
             loops: Default::default(),
             history_since_ms: Default::default(),
             seen_messages: Default::default(),
@@ -245,6 +248,11 @@ impl XmppHandle {
         if let Some(room) = self.state.lock().rooms.get_mut(address) {
             room.occupants.has_ids = Some(has_ids);
         }
+    }
+
+    /// Whether a moderator has removed a message while it has waited for the other network.
+    pub(crate) fn is_removed(&self, room: &BareJid, post: &Post) -> bool {
+        self.with_room(room, |it| it.messages.is_removed(post)).unwrap_or(false)
     }
 
     pub(crate) fn is_moderator(&self, room: &BareJid) -> bool {

@@ -96,6 +96,8 @@ async fn messages_belong_to_people_and_not_to_nicknames(community: &mut Communit
     community.network.people["Ann"]
         .wait_for_event(&["corrected", "m.replace", original["event_id"].as_str().unwrap()])
         .await;
+    ann.send(format!("<presence to='{ROOM}/Annie' type='unavailable'/>"));
+    community.network.people["Ann"].wait_for_event(&["\"membership\":\"leave\"", user]).await;
 }
 
 async fn moderators_remove_messages_of_both_sides(community: &mut Community<Matrix>) {
@@ -172,6 +174,7 @@ async fn relations_outlast_a_restart(community: &mut Community<Matrix>) {
         bob.events().await.into_iter().find(|it| it["event_id"] == verse && it["content"] == json!({}))
     })
     .await;
+    assert!(!community.network.transcript().await.contains("new verse"));
     assert_eq!(count_in_room(&community.romeo, "was not relayed"), 0);
 }
 
