@@ -7,7 +7,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `incoming`, `post`, `fallback` | from stanzas to events; the parts of a message; quotations |
-//! | `occupants`, `messages`, `loops` | the people behind nicknames; their recent messages; those that a second relay sends back |
+//! | `occupants`, `messages`, `loops` | the people behind nicknames; their recent messages; a second relay |
 //! | `queue`, `outbox` | each link's actions; sending them until the server confirms them |
 //! | `drops` | the one path for dropped messages, and the notices to their senders |
 //! | `nodes` | subscriptions to pubsub nodes |
