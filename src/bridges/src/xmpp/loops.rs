@@ -26,6 +26,9 @@ struct Limit {
 /// The first stops a relay that is faster than any person, and the second a slow one.
 const LIMITS: [Limit; 2] = [Limit { repetitions: 8, pause_ms: 300 }, Limit { repetitions: 100, pause_ms: 5_000 }];
 
+/// A loop has a copy on its way in each direction, and both must be dropped.
+const BLOCK_MS: u64 = 5_000;
+
 /// Splits `<name>`, `[name]` or `name:` off the start of a text.
 fn split_label(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start_matches(' ');
@@ -71,6 +74,8 @@ impl Repetitions {
 pub(super) struct LoopDetector {
     /// One count for each of `LIMITS`.
     by_text: BoundedMap<u64, [Repetitions; 2]>,
+    /// When each text was found to loop.
+    blocked_at_ms: BoundedMap<u64, u64>,
     hasher: RandomState,
 }
 
@@ -81,11 +86,14 @@ impl LoopDetector {
             return true;
         }
         let key = self.hasher.hash_one(text);
+        if self.blocked_at_ms.get(&key).is_some_and(|at| now_ms.abs_diff(*at) < BLOCK_MS) {
+            return true;
+        }
         let mut counts = self.by_text.get(&key).copied().unwrap_or_default();
         for (count, limit) in counts.iter_mut().zip(&LIMITS) {
             *count = count.with_one_more(direction, limit, now_ms);
-            // A dropped message is not recorded, so the text passes again after one pause.
             if count.to_xmpp.min(count.to_remote) > limit.repetitions {
+                self.blocked_at_ms.insert(key, now_ms);
                 return true;
             }
         }
@@ -121,6 +129,16 @@ mod tests {
         let mut detector = LoopDetector::default();
         let mut passes = |direction, round| !detector.is_looping(direction, "lamp", "ON", round * round_ms);
         (0..200).take_while(|round| passes(Direction::ToRemote, *round) && passes(Direction::ToXmpp, *round)).count()
+    }
+
+    #[test]
+    fn both_copies_of_a_loop_are_dropped_and_the_text_passes_again_later() {
+        let mut detector = LoopDetector::default();
+        for direction in [Direction::ToRemote, Direction::ToXmpp].repeat(9) {
+            detector.is_looping(direction, "lamp", "ON", 0);
+        }
+        assert!(detector.is_looping(Direction::ToRemote, "lamp", "ON", 1_000));
+        assert!(!detector.is_looping(Direction::ToRemote, "lamp", "ON", BLOCK_MS));
     }
 
     #[test]
