@@ -1,5 +1,5 @@
 //! Tests that a stanza's memory use and output are proportional to its size on every path (threat T2).
-//! `docs/operators/moderation/limits.md` states the factors.
+//! `docs/limits.md` states the factors.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
