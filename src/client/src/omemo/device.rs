@@ -97,6 +97,7 @@ impl Device {
         &mut self,
         recipients: Vec<(BareJid, Vec<Target>)>,
         contents: &Contents,
+        now: u64,
     ) -> Result<Ciphertext, OmemoError> {
         let mut legacy = payload::seal(Version::Legacy, self.keys.device_id, contents.legacy.as_deref())?;
         let mut two = payload::seal(Version::Two, self.keys.device_id, contents.envelope.as_deref())?;
@@ -107,6 +108,9 @@ impl Device {
             let mut peer = self.store.read_peer(&account)?;
             for target in targets {
                 let Some(mut session) = self.session_for(&peer, &account, &target) else { continue };
+                if target.bundle.is_some() {
+                    session.initiated_at = Some(now);
+                }
                 let is_trusted = peer.admit(fingerprint_of(&session)?, self.policy);
                 if !is_trusted && !is_empty {
                     continue;
@@ -181,7 +185,14 @@ impl Device {
         let content = payload::open(encrypted, &plaintext)?;
         let fingerprint = fingerprint_of(&session)?;
         let is_trusted = peer.admit(fingerprint, self.policy);
-        peer.put_session(encrypted.sender_device_id, session);
+        // When two key exchanges cross, some clients keep only the session that they have received. So this device goes
+        // on with its own.
+        let own_session = peer.current_session(encrypted.sender_device_id, encrypted.version);
+        let crossed_session = own_session.filter(|it| key.is_exchange && it.awaits_answer(now)).cloned();
+        let has_crossed = crossed_session.is_some();
+        for session in std::iter::once(session).chain(crossed_session) {
+            peer.put_session(encrypted.sender_device_id, session);
+        }
         // After a crash between the two writes, the session works, and only the prekey stays published.
         self.store.write_peer(sender, &peer)?;
         let has_used_prekey = changed_keys.is_some();
@@ -193,7 +204,7 @@ impl Device {
             fingerprint,
             is_trusted,
             has_used_prekey,
-            needs_answer: has_used_prekey || needs_heartbeat,
+            needs_answer: (has_used_prekey && !has_crossed) || needs_heartbeat,
         })
     }
 }

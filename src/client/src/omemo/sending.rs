@@ -11,7 +11,7 @@ use super::device::{Contents, Target};
 use super::directory::DeviceLists;
 use super::peer::Peer;
 use super::version::Version;
-use super::{Omemo, OmemoError};
+use super::{Omemo, OmemoError, unix_seconds};
 use crate::extension::lock;
 use crate::{Error, stanza};
 
@@ -72,7 +72,7 @@ impl Omemo {
         accounts.insert(own_account.clone());
         let lookups = stream::iter(accounts.clone()).map(|account| self.targets_of(account, fits_legacy));
         let recipients = lookups.buffered(CONCURRENT_LOOKUPS_MAX).try_collect().await?;
-        let ciphertext = self.with_device(move |device| device.encrypt(recipients, &contents)).await?;
+        let ciphertext = self.with_device(move |device| device.encrypt(recipients, &contents, unix_seconds())).await?;
 
         // A note to this account itself is the only message that its own devices are enough for.
         if addressee != own_account {
@@ -148,7 +148,8 @@ impl Omemo {
         has_session: bool,
     ) -> Result<(), OmemoError> {
         let recipients = vec![(account.clone(), vec![self.target(&account, device_id, version, has_session).await])];
-        let ciphertext = self.with_device(move |device| device.encrypt(recipients, &Contents::default())).await?;
+        let ciphertext =
+            self.with_device(move |device| device.encrypt(recipients, &Contents::default(), unix_seconds())).await?;
         let encrypted = ciphertext.elements.first().ok_or_else(|| OmemoError::NoDevice(account.clone()))?;
         let mut message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(account);
         message.append(encrypted);

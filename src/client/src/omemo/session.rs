@@ -21,6 +21,9 @@ const EARLIER_CHAINS_MAX: usize = 50;
 /// A chain of this length gets an empty answer, so that its sender starts a new one.
 const HEARTBEAT_NUMBER: u32 = 53;
 
+/// A peer's key exchange counts as crossing this device's own for this long.
+const CROSSING_SECONDS: u64 = 60;
+
 /// A sending or receiving chain.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Chain {
@@ -53,6 +56,8 @@ pub(super) struct Session {
     pub(super) exchange: KeyExchange,
     responder_identity: Key,
     is_initiator: bool,
+    /// When this device has started it, in seconds since 1970.
+    pub(super) initiated_at: Option<u64>,
     root_key: Key,
     ratchet_secret: Key,
     sending: Chain,
@@ -126,6 +131,7 @@ impl Session {
             exchange,
             responder_identity,
             is_initiator: false,
+            initiated_at: None,
             root_key,
             ratchet_secret: Key::default(),
             sending: Chain::default(),
@@ -134,6 +140,11 @@ impl Session {
             earlier_ratchet_keys: VecDeque::new(),
             skipped_keys: VecDeque::new(),
         }
+    }
+
+    /// Whether this device has just started the session, and the peer has not answered in it.
+    pub(super) fn awaits_answer(&self, now: u64) -> bool {
+        self.receiving.is_none() && self.initiated_at.is_some_and(|at| now.abs_diff(at) < CROSSING_SECONDS)
     }
 
     /// The peer's identity key, in the form that the session's version sends.

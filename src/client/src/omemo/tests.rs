@@ -54,7 +54,7 @@ impl Party {
         }
         let recipients = vec![(to.account.clone(), vec![Target { device_id, version, bundle }])];
         let contents = Contents { legacy: Some(text.into()), envelope: Some(text.into()) };
-        self.device.encrypt(recipients, &contents).expect("the store").elements.pop()
+        self.device.encrypt(recipients, &contents, self.now).expect("the store").elements.pop()
     }
 
     fn encrypt(&mut self, to: &Party, text: &str) -> Element {
@@ -113,7 +113,9 @@ fn lost_repeated_and_reordered_messages_do_not_break_a_session() {
 #[test]
 fn devices_that_start_sessions_at_once_can_talk() {
     for (mut romeo, mut juliet) in pairs() {
-        for turn in ["1", "2", "3"] {
+        for turn in ["1", "2", "3", "4", "5", "6"] {
+            romeo.now += 25;
+            juliet.now += 25;
             let from_romeo = romeo.encrypt(&juliet, turn);
             let from_juliet = juliet.encrypt(&romeo, turn);
             assert_eq!(juliet.read(&romeo, &from_romeo), turn);
@@ -224,7 +226,7 @@ fn bundle_with_a_wrong_signature_is_left_out() {
         let mut bundle = juliet.device.keys.bundle(version);
         bundle.signed_prekey = romeo.device.keys.bundle(version).signed_prekey;
         let recipients = vec![(juliet.account, vec![Target { device_id: 1, version, bundle: Some(bundle) }])];
-        assert_eq!(romeo.device.encrypt(recipients, &Contents::default()).expect("the store").readers, []);
+        assert_eq!(romeo.device.encrypt(recipients, &Contents::default(), 0).expect("the store").readers, []);
     }
 }
 

@@ -170,6 +170,23 @@ async fn check_chat_that_the_bot_starts(server: &Server, version: &str) {
     }
 }
 
+/// python-omemo keeps one session for each device.
+async fn check_crossing_key_exchanges(server: &Server, version: &str) {
+    let (mut bot, mut peer) = start_pair(server, "crossing", version).await;
+    peer.run(json!({"command": "hold"}), "holding").await;
+    bot.chat(&peer.account, "first").await;
+    read_event(&mut peer.events, "held").await;
+    peer.chat(&bot.user.account, "crossing").await;
+    assert_eq!(bot.next_body().await, "crossing");
+    bot.chat(&peer.account, "second").await;
+    read_event(&mut peer.events, "held").await;
+    for (index, body) in ["first", "second"].into_iter().enumerate() {
+        assert_eq!(peer.run(json!({"command": "decrypt", "index": index}), "message").await["body"], body);
+    }
+    peer.chat(&bot.user.account, "an answer").await;
+    assert_eq!(bot.next_body().await, "an answer");
+}
+
 async fn check_files(server: &Server, version: &str) {
     let (mut bot, mut peer) = start_pair(server, "files", version).await;
     let options = Options::default();
@@ -242,6 +259,7 @@ async fn check_omemo(server: Server) {
         println!("version {version}");
         Box::pin(check_chat_that_the_peer_starts(&server, version)).await;
         Box::pin(check_chat_that_the_bot_starts(&server, version)).await;
+        Box::pin(check_crossing_key_exchanges(&server, version)).await;
         Box::pin(check_files(&server, version)).await;
     }
     Box::pin(check_devices_and_trust(&server)).await;
