@@ -46,6 +46,12 @@ impl Contacts<'_> {
         personal.chain(self.groups.names_containing(entity)).any(|name| names.contains(name))
     }
 
+    /// The name under which the roster shows `contact`: the user's own choice, or else that from a shared group.
+    pub fn name_of(&self, contact: &BareJid) -> Option<String> {
+        let chosen = self.roster.get(contact).and_then(|item| item.name.clone());
+        chosen.or_else(|| self.groups.merge_roster_item(&contact.clone().into(), None)?.name)
+    }
+
     /// Whether all accounts of its domain see the account in a group.
     pub fn is_visible_to_domain(&self) -> bool {
         self.groups.is_public()

@@ -116,8 +116,8 @@ async fn native_content(context: &mut Context<'_>, summary: &Summary) -> Content
         if content.kind != Kind::Call {
             content.sender = Some(summary.from.bare_str().to_owned());
         }
-        match context.roster().await {
-            Ok(roster) => content.sender_name = roster.get(&summary.from.to_bare()).and_then(|it| it.name.clone()),
+        match context.contacts().await {
+            Ok(contacts) => content.sender_name = contacts.name_of(&summary.from.to_bare()),
             Err(error) => tracing::warn!(%error, "cannot load a sender's name for a notification; check the database"),
         }
     }

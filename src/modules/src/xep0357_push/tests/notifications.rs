@@ -152,3 +152,15 @@ fn authors_retraction_cancels_a_queued_notification_and_redacts_a_deferred_one()
         assert_eq!(texts, Vec::from_iter((1..BURST_MAX).map(|it| Some(it.to_string())).chain([None])), "{kind}");
     }
 }
+
+#[test]
+fn notification_has_the_senders_name_from_a_shared_group() {
+    let (world, gateway) = world_with_apps("");
+    let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+    register(&juliet, "service=fcm token=t");
+    send_iq(&romeo, "set", "", "<vCard xmlns='vcard-temp'><FN>Montague</FN></vCard>");
+    juliet.disconnects();
+    crate::groups::tests::create_group(&world, "Staff", crate::groups::Sharing::Everybody, &["romeo"]);
+    send(&romeo, JULIET, "<body>Hello</body>");
+    assert_eq!(gateway.assert_notified("t").sender_name.as_deref(), Some("Montague"));
+}
