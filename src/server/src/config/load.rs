@@ -146,7 +146,27 @@ pub(super) fn load_table(
 fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = 1 + before.matches('\n').count();
-    ConfigError::Syntax { path: path.into(), line, reason: error.message().to_owned() }
+    let lookalike = text.lines().nth(line - 1).and_then(find_lookalike);
+    let reason = match lookalike {
+        Some(lookalike) => format!("{}; the line has {lookalike}", error.message()),
+        None => error.message().to_owned(),
+    };
+    ConfigError::Syntax { path: path.into(), line, reason }
+}
+
+/// Names the first character that looks like TOML's syntax but is not, as in text from a web page or a word processor.
+fn find_lookalike(line: &str) -> Option<String> {
+    line.chars().find_map(|character| {
+        let (name, remedy) = match character {
+            '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' | '\u{ad}' => ("an invisible character", "delete it"),
+            '‘' | '’' | '“' | '”' | '„' => ("a typographic quote", "use a straight one"),
+            _ if character.is_whitespace() && !character.is_ascii() => {
+                ("a no-break or other special space", "use a plain space")
+            }
+            _ => return None,
+        };
+        Some(format!("{name} (U+{:04X}), so {remedy}", u32::from(character)))
+    })
 }
 
 /// Finds the first key that the schema does not know.
@@ -604,5 +624,18 @@ mod tests {
         assert_eq!(ranges, ["10.0.0.0/8", "192.0.2.7/32", "2001:db8::/32"]);
         let error = load_text("clients.trusted_proxies = ['10.0.0.0/33']", &[]).expect_err("no range");
         assert!(error.contains("clients.trusted_proxies") && error.contains("10.0.0.0/24"), "{error}");
+    }
+
+    #[test]
+    fn syntax_error_names_a_character_that_only_looks_right() {
+        for (text, code) in [
+            ("a =\u{a0}1", "U+00A0"),
+            ("a = 1\n\u{202f}b = 1", "U+202F"),
+            ("a = “b”", "U+201C"),
+            ("a\u{200b} = 1", "U+200B"),
+        ] {
+            let error = syntax_error(Path::new("vesta.toml"), text, &text.parse::<toml::Table>().unwrap_err());
+            assert!(error.to_string().contains(code), "{error}");
+        }
     }
 }
