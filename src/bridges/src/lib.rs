@@ -28,6 +28,7 @@ mod xmpp;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
 pub use self::metrics::register_metrics;
 pub use self::status::Status;
@@ -45,8 +46,8 @@ pub struct Config {
     pub matrix: Vec<matrix::Config>,
 }
 
-/// A bridge that is ready to run. It ends only with an error that no retry can fix.
-pub type BridgeFuture = BoxFuture<'static, String>;
+/// A bridge that is ready to run. It ends when it has been stopped, or with an error that no retry can fix.
+pub type BridgeFuture = BoxFuture<'static, Result<(), String>>;
 
 impl Config {
     /// Each bridge's XMPP component configuration.
@@ -59,14 +60,14 @@ impl Config {
     }
 
     /// Validates the bridges of the protocol `only`, or of all protocols, and reads their files. A bridge connects only
-    /// when awaited.
+    /// when awaited. After `stop` is cancelled, it leaves its rooms and ends.
     ///
     /// # Errors
     /// The first problem, with the bridge's domain.
-    pub fn build_bridges(&self, only: Option<&str>) -> Result<Vec<BridgeFuture>, String> {
-        let mut bridges = protocol::build_bridges::<irc::Irc>(&self.irc, only)?;
-        bridges.extend(protocol::build_bridges::<mqtt::Mqtt>(&self.mqtt, only)?);
-        bridges.extend(protocol::build_bridges::<matrix::Matrix>(&self.matrix, only)?);
+    pub fn build_bridges(&self, only: Option<&str>, stop: &CancellationToken) -> Result<Vec<BridgeFuture>, String> {
+        let mut bridges = protocol::build_bridges::<irc::Irc>(&self.irc, only, stop)?;
+        bridges.extend(protocol::build_bridges::<mqtt::Mqtt>(&self.mqtt, only, stop)?);
+        bridges.extend(protocol::build_bridges::<matrix::Matrix>(&self.matrix, only, stop)?);
         Ok(bridges)
     }
 }

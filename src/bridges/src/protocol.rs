@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use vesta_client::Backoff;
 
 use crate::xmpp::{self, ComponentConfig, Events, LinkConfig, XmppHandle};
@@ -15,6 +16,8 @@ pub(crate) const RECONNECT_BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(30), attempts_max: None };
 /// A connection that has lasted this long, or has delivered a message, resets the backoff.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
+/// How long a bridge that is asked to stop waits for the XMPP server.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The other network's side of a bridge. One instance lives across reconnects, and holds the state that must survive
 /// them.
@@ -37,21 +40,27 @@ pub(crate) trait Protocol: Sized + Send + 'static {
         xmpp: &Arc<XmppHandle>,
         events: &mut Events,
     ) -> impl Future<Output = Result<Infallible, String>> + Send;
+
+    /// Queues the last stanzas of a bridge that is stopping.
+    fn before_stop(&mut self, _xmpp: &XmppHandle) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 /// Creates one future per configured bridge, or none if `only` names another protocol.
 pub(crate) fn build_bridges<P: Protocol>(
     configs: &[P::Config],
     only: Option<&str>,
+    stop: &CancellationToken,
 ) -> Result<Vec<BridgeFuture>, String> {
     if only.is_some_and(|name| name != P::NAME) {
         return Ok(Vec::new());
     }
-    configs.iter().map(build_bridge::<P>).collect()
+    configs.iter().map(|config| build_bridge::<P>(config, stop.clone())).collect()
 }
 
-/// Validates one bridge. Its future runs both sides, until the XMPP server refuses the bridge.
-fn build_bridge<P: Protocol>(config: &P::Config) -> Result<BridgeFuture, String> {
+/// Validates one bridge. Its future runs both sides, until `stop` is cancelled or the XMPP server refuses the bridge.
+fn build_bridge<P: Protocol>(config: &P::Config, stop: CancellationToken) -> Result<BridgeFuture, String> {
     let (component, url) = P::component_and_remote_url(config);
     let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
     let (protocol, links) = P::new(config).map_err(with_bridge_name)?;
@@ -65,13 +74,32 @@ fn build_bridge<P: Protocol>(config: &P::Config) -> Result<BridgeFuture, String>
     let domain = component.domain.clone();
     Ok(Box::pin(async move {
         tokio::select! {
-            error = connection => format!("the XMPP server refuses the bridge {domain}: {error}"),
-            never = run_with_reconnect(protocol, &xmpp, events) => match never {},
+            error = connection => Err(format!("the XMPP server refuses the bridge {domain}: {error}")),
+            () = run_until_stopped(protocol, &xmpp, events, stop) => Ok(()),
         }
     }) as BridgeFuture)
 }
 
-async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {
+async fn run_until_stopped<P: Protocol>(
+    mut protocol: P,
+    xmpp: &Arc<XmppHandle>,
+    events: Events,
+    stop: CancellationToken,
+) {
+    stop.run_until_cancelled(run_with_reconnect(&mut protocol, xmpp, events)).await;
+    let leave = async {
+        protocol.before_stop(xmpp).await;
+        xmpp.leave_all_rooms().await;
+    };
+    if xmpp.is_connected() && tokio::time::timeout(STOP_TIMEOUT, leave).await.is_err() {
+        tracing::warn!(
+            bridge = xmpp.own_jid.domain(),
+            "the bridge stops before the XMPP server has confirmed all its stanzas"
+        );
+    }
+}
+
+async fn run_with_reconnect<P: Protocol>(protocol: &mut P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {
     let mut attempt = 0;
     loop {
         let started = Instant::now();

@@ -94,10 +94,21 @@ impl Channel {
         }
     }
 
-    /// Removes a user from the channel and the room. Returns whether the user was a member.
-    pub(super) fn remove_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) -> bool {
-        let Some(member) = self.members.remove(&features.fold(nick)) else { return false };
-        xmpp.try_enqueue(Some(self.link), Action::leave(&self.room, &member.id));
-        true
+    /// A member has a new nickname. One whom the room has banned keeps the old id, to which the ban applies.
+    pub(super) fn rename_member(&mut self, xmpp: &XmppHandle, features: &Features, old_nick: &str, new_nick: &str) {
+        let Some(member) = self.member(features, old_nick) else { return };
+        self.remove_member(xmpp, features, old_nick);
+        if xmpp.is_banned(&self.room, &member.id) {
+            self.members.insert(features.fold(new_nick), RemoteUser::new(&member.id, new_nick, &self.nick_suffix));
+        } else {
+            self.add_member(xmpp, features, new_nick);
+        }
+    }
+
+    /// Removes a user from the channel and the room.
+    pub(super) fn remove_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) {
+        if let Some(member) = self.members.remove(&features.fold(nick)) {
+            xmpp.try_enqueue(Some(self.link), Action::leave(&self.room, &member.id));
+        }
     }
 }

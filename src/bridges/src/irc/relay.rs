@@ -145,9 +145,10 @@ impl Relay {
             "NICK" if features.is_same(nick, &self.nick) => self.nick = line.parameter(0).into(),
             "NICK" | "QUIT" => {
                 for channel in &mut self.channels {
-                    let was_member = channel.remove_member(xmpp, features, nick);
-                    if was_member && line.command == "NICK" {
-                        channel.add_member(xmpp, features, line.parameter(0));
+                    if line.command == "NICK" {
+                        channel.rename_member(xmpp, features, nick, line.parameter(0));
+                    } else {
+                        channel.remove_member(xmpp, features, nick);
                     }
                 }
                 if features.is_same(nick, self.wanted_nick()) {

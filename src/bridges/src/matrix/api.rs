@@ -27,6 +27,8 @@ pub(super) enum ApiError {
     RateLimited(Duration),
     /// The homeserver's `errcode`, and its text.
     Refused(String, String),
+    /// The room has banned the occupant's user, which says nothing about the link.
+    Banned,
 }
 
 impl From<ApiError> for String {
@@ -37,6 +39,7 @@ impl From<ApiError> for String {
                 "the homeserver limits the rate; keep rate_limited: false in the registration".into()
             }
             ApiError::Refused(code, text) => format!("{code}: {text}"),
+            ApiError::Banned => "the sender is banned from the Matrix room".into(),
         }
     }
 }

@@ -24,11 +24,36 @@ const INLINE_MEDIA_TYPES: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "
 
 type SharedState = State<(Arc<Service>, Arc<XmppHandle>)>;
 
+/// The event in which a file was shared.
+pub(super) struct FileEvent {
+    pub(super) room: String,
+    pub(super) event: String,
+}
+
+/// The parts of a file's URL. The links of release 0.1.3 and earlier have no room and event.
+#[derive(serde::Deserialize)]
+struct MediaPath {
+    signature: String,
+    room: Option<String>,
+    event: Option<String>,
+    server: String,
+    id: String,
+}
+
+/// The text that a link's signature covers.
+fn media_purpose(server: &str, id: &str, shared_in: Option<&FileEvent>) -> String {
+    match shared_in {
+        Some(FileEvent { room, event }) => format!("shared media {}", json!([server, id, room, event])),
+        None => format!("media {server}/{id}"),
+    }
+}
+
 pub(super) fn routes(service: Arc<Service>, xmpp: Arc<XmppHandle>) -> Router {
     Router::new()
         .route("/_matrix/app/v1/transactions/{id}", put(handle_transaction))
         .route("/_matrix/app/v1/ping", post(handle_transaction))
         .route("/media/{signature}/{server}/{id}/{name}", get(serve_media))
+        .route("/media/{signature}/{room}/{event}/{server}/{id}/{name}", get(serve_media))
         .fallback(async || error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND"))
         .with_state((service, xmpp))
 }
@@ -42,15 +67,18 @@ impl Service {
         verify_slices_are_equal(sign(&self.signing_key, purpose).as_bytes(), given).is_ok()
     }
 
-    /// Returns a signed URL through which anyone can fetch one file. The homeserver's own media URLs require a login.
-    pub(super) fn media_url(&self, server: &str, id: &str, name: &str) -> Option<String> {
+    /// Returns a signed URL through which anyone can fetch one file, until its event is redacted. The homeserver's own
+    /// media URLs require a login.
+    pub(super) fn media_url(&self, server: &str, id: &str, name: &str, shared_in: &FileEvent) -> Option<String> {
         let base_url = self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url());
         let mut url = url::Url::parse(&base_url).ok()?;
         // A name that consists of dots would change the URL's path.
         let name = vesta_common::text::truncated(name, FILE_NAME_BYTES_MAX);
         let name = if name.trim_matches('.').is_empty() { "file" } else { name };
-        let signature = sign(&self.signing_key, &format!("media {server}/{id}"));
-        url.path_segments_mut().ok()?.pop_if_empty().extend(["media", signature.as_str(), server, id, name]);
+        let signature = sign(&self.signing_key, &media_purpose(server, id, Some(shared_in)));
+        let FileEvent { room, event } = shared_in;
+        let path = ["media", &signature, room, event, server, id, name];
+        url.path_segments_mut().ok()?.pop_if_empty().extend(path);
         Some(url.into())
     }
 }
@@ -92,9 +120,15 @@ async fn handle_transaction(State((service, xmpp)): SharedState, request: Reques
 /// Serves a URL from `media_url` by streaming the file from the homeserver.
 async fn serve_media(
     State((service, _)): SharedState,
-    Path((signature, server, id, _)): Path<(String, String, String, String)>,
+    Path(MediaPath { signature, room, event, server, id }): Path<MediaPath>,
 ) -> Response {
-    if !service.is_valid_signature(&format!("media {server}/{id}"), signature.as_bytes()) {
+    let shared_in = room.zip(event).map(|(room, event)| FileEvent { room, event });
+    if !service.is_valid_signature(&media_purpose(&server, &id, shared_in.as_ref()), signature.as_bytes()) {
+        return error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND");
+    }
+    if let Some(FileEvent { room, event }) = &shared_in
+        && service.is_redacted(room, event).await == Some(true)
+    {
         return error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND");
     }
     let download = async {

@@ -13,6 +13,7 @@ use vesta_common::text::{strip_invalid_xml_chars, truncated};
 use vesta_xmpp::{Element, Envelope, IqType, MessageType, ns};
 
 use super::from_html::from_html;
+use super::listener::FileEvent;
 use super::relations::{Reactions, Record};
 use super::{ENCRYPTED_NOTICE, LinkedRoom, Service};
 use crate::link::{DropReason, Origin};
@@ -144,7 +145,7 @@ impl Service {
         }
         let message = match event.kind.as_str() {
             "m.room.message" | "m.sticker" => self
-                .convert_message(xmpp, link, sender, event.content)
+                .convert_message(xmpp, link, sender, FileEvent { room: event.room_id, event: id.into() }, event.content)
                 .await
                 .ok_or((DropReason::Malformed, "the bridge cannot read this Matrix message")),
             "m.reaction" => self.convert_reaction(xmpp, link, sender, id, event.content).await.ok_or(unknown_target),
@@ -212,6 +213,7 @@ impl Service {
         xmpp: &XmppHandle,
         link: &LinkedRoom,
         sender: &RemoteUser,
+        origin: FileEvent,
         content: Value,
     ) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
@@ -243,13 +245,18 @@ impl Service {
                 .map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
         }
         let has_relation = relation.is_some();
-        let (text, attachment) = self.text_and_attachment(&msgtype, has_relation)?;
+        let (text, attachment) = self.text_and_attachment(&msgtype, has_relation, &origin)?;
         Some(with_children(new_message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
     }
 
     /// The body of the XMPP message, and the element that links to its file if it has one. A reply or an edit loses the
     /// quote that Matrix clients put before its text. `None` if the file cannot be linked.
-    fn text_and_attachment(&self, content: &Content, has_relation: bool) -> Option<(String, Option<Element>)> {
+    fn text_and_attachment(
+        &self,
+        content: &Content,
+        has_relation: bool,
+        origin: &FileEvent,
+    ) -> Option<(String, Option<Element>)> {
         let (source, name, caption) = match content {
             Content::Image(it) => (&it.source, it.filename(), it.caption()),
             Content::File(it) => (&it.source, it.filename(), it.caption()),
@@ -267,7 +274,7 @@ impl Service {
         // Any other source is an encrypted file.
         let MediaSource::Plain(uri) = source else { return None };
         let (server, id) = uri.parts().ok()?;
-        let url = self.media_url(server.as_str(), id, name)?;
+        let url = self.media_url(server.as_str(), id, name, origin)?;
         let attachment =
             Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
         let text = match caption {
@@ -328,7 +335,8 @@ impl Service {
     ) -> Option<Conversion> {
         let author = self.relations[link.link].lock().author_by_event.get(target).cloned();
         let is_by_author = author.as_ref().is_some_and(|it| it.id == redactor.id);
-        if !is_by_author && self.is_known_to_be_intact(link, target).await {
+        // A room accepts any redaction from another homeserver, and applies it only if its sender has the right.
+        if !is_by_author && self.is_redacted(&link.id, target).await == Some(false) {
             return None;
         }
         let reacted_to = self.relations[link.link].lock().reaction_targets.get(target).cloned();
@@ -350,9 +358,9 @@ impl Service {
         Some(Conversion::Message(author, with_children(message, [retract, fallback, store_hint()]).into()))
     }
 
-    /// A room accepts any redaction from another homeserver, and applies it only if its sender has the right.
-    async fn is_known_to_be_intact(&self, link: &LinkedRoom, event: &str) -> bool {
-        let fetched = self.api.get(&["rooms", &link.id, "event", event]).await;
-        fetched.is_ok_and(|it| it["unsigned"].get("redacted_because").is_none())
+    /// `None` if the homeserver does not tell.
+    pub(super) async fn is_redacted(&self, room: &str, event: &str) -> Option<bool> {
+        let fetched = self.api.get(&["rooms", room, "event", event]).await.ok()?;
+        Some(fetched["unsigned"].get("redacted_because").is_some())
     }
 }

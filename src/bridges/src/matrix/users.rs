@@ -160,6 +160,10 @@ impl Service {
         if first_attempt.is_ok() {
             return Ok(());
         }
+        let member = split_refusal(self.api.get(&["rooms", &link.id, "state", "m.room.member", user]).await)?;
+        if member.is_ok_and(|it| it["membership"] == "ban") {
+            return Err(ApiError::Banned);
+        }
         match self.api.call(Method::POST, &["rooms", &link.id, "invite"], None, &json!({ "user_id": user })).await {
             Err(ApiError::Refused(code, text)) => {
                 Err(ApiError::Refused(code, format!("{} cannot invite the sender: {text}", self.user_id("bridge"))))

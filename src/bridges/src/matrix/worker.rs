@@ -82,7 +82,7 @@ impl Worker<'_> {
                 Err(error) => error,
             };
             let wait = match &error {
-                ApiError::Refused(..) => break Err(error),
+                ApiError::Refused(..) | ApiError::Banned => break Err(error),
                 ApiError::RateLimited(wait) => *wait,
                 // A second request tells an outage of the homeserver from a failure of only this request.
                 ApiError::Temporary(_) => match self.service.api.get(&["account", "whoami"]).await {
@@ -234,6 +234,9 @@ impl Worker<'_> {
             outcome = self.send(state, event).await;
         }
         let Err(error) = outcome else { return };
+        if let (ApiError::Banned, Some(origin)) = (&error, self.xmpp.origin_of(event)) {
+            return self.xmpp.drop_message(&origin.incidental(true), DropReason::Refused, &String::from(error));
+        }
         let reason = match &error {
             ApiError::Refused(code, _) if code == "M_TOO_LARGE" => DropReason::TooLarge,
             _ => DropReason::Refused,

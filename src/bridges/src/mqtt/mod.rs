@@ -201,6 +201,10 @@ impl Protocol for Mqtt {
         }
         Err(error)
     }
+
+    async fn before_stop(&mut self, xmpp: &XmppHandle) {
+        self.relay.mark_devices_offline(xmpp).await;
+    }
 }
 
 impl Mqtt {

@@ -3,6 +3,7 @@
 
 use vesta_client::component::{Message, Presence};
 use vesta_client::stanza;
+use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, ns};
 
 use super::occupants::item_of;
@@ -190,10 +191,15 @@ impl XmppHandle {
         Some(RoomEvent::Message(post.into()))
     }
 
-    /// Handles a linked room's presence, or passes on a subscription request or probe from anyone else.
-    pub(super) fn on_presence(&self, Presence { from, to, kind, stanza }: Presence) {
+    /// Handles a linked room's presence, or passes on a subscription request or probe from anyone else. Returns the
+    /// stanza to send in response, if any.
+    pub(super) fn on_presence(&self, Presence { from, to, kind, stanza }: Presence) -> Option<Envelope> {
         let mut state = self.state.lock();
         let event = match state.rooms.get_mut(from.bare_str()) {
+            // The recipient is left over from a connection or process that has ended without leaving.
+            Some(room) if kind == PresenceType::Available && to != self.own_jid && !room.is_joined_or_joining(&to) => {
+                return Some(stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
+            }
             Some(room) => self.on_room_presence(room, &from, &to, kind, &stanza),
             None => matches!(kind, PresenceType::Subscribe | PresenceType::Probe).then(|| Event::Presence {
                 from: from.to_bare(),
@@ -201,9 +207,8 @@ impl XmppHandle {
                 kind,
             }),
         };
-        if let Some(event) = event {
-            self.emit(event);
-        }
+        self.emit(event?);
+        None
     }
 
     /// Completes the joins of the bridge's occupants, and tracks the room's other occupants. Returns an event if one of
@@ -221,9 +226,18 @@ impl XmppHandle {
         let has_status = |code| {
             element.child(ns::MUC_USER, "x").is_some_and(|x| x.children().any(|it| it.attribute("code") == Some(code)))
         };
+        if has_status(SELF_PRESENCE)
+            && let Some(affiliation) = item_of(&element).and_then(|it| it.attribute("affiliation"))
+        {
+            room.affiliations.update(to, affiliation);
+        }
         let event = match kind {
             PresenceType::Error => {
-                room.complete_join(to, Err(stanza::error(stanza)?));
+                let error = stanza::error(stanza)?;
+                if error.condition == Condition::Forbidden {
+                    room.affiliations.update(to, "outcast");
+                }
+                room.complete_join(to, Err(error));
                 return None;
             }
             PresenceType::Available if has_status(SELF_PRESENCE) => {

@@ -26,6 +26,10 @@ struct Limit {
 /// The first stops a relay that is faster than any person, and the second a slow one.
 const LIMITS: [Limit; 2] = [Limit { repetitions: 8, pause_ms: 300 }, Limit { repetitions: 100, pause_ms: 5_000 }];
 
+/// A relay that works in one direction only causes a loop that the bridge sees only in the other. One copy is then on
+/// its way, so one of this many equal texts from the room is dropped.
+const ONE_WAY_REPETITIONS_MAX: u32 = 1_000;
+
 /// A loop has a copy on its way in each direction, and both must be dropped.
 const BLOCK_MS: u64 = 5_000;
 
@@ -97,8 +101,10 @@ impl LoopDetector {
                 return true;
             }
         }
-        self.by_text.insert(key, counts);
-        false
+        let [_, slow_count] = counts;
+        let is_looping = slow_count.to_remote > ONE_WAY_REPETITIONS_MAX;
+        self.by_text.insert(key, if is_looping { Default::default() } else { counts });
+        is_looping
     }
 }
 
@@ -139,6 +145,13 @@ mod tests {
         }
         assert!(detector.is_looping(Direction::ToRemote, "lamp", "ON", 1_000));
         assert!(!detector.is_looping(Direction::ToRemote, "lamp", "ON", BLOCK_MS));
+    }
+
+    #[test]
+    fn loop_in_one_direction_is_stopped_by_dropping_one_copy() {
+        let mut detector = LoopDetector::default();
+        let dropped = (1..1_500).filter(|ms| detector.is_looping(Direction::ToRemote, "lamp", "ON", *ms));
+        assert_eq!(Vec::from_iter(dropped), [1_001]);
     }
 
     #[test]

@@ -12,11 +12,13 @@
 //! | `drops` | the one path for dropped messages, and the notices to their senders |
 //! | `nodes` | subscriptions to pubsub nodes |
 //! | `rooms` | the room occupants that represent the bridge and remote users |
+//! | `membership`, `subject` | remote users' memberships and bans; the room's subject |
 
 mod drops;
 mod fallback;
 mod incoming;
 mod loops;
+mod membership;
 mod messages;
 mod nodes;
 mod occupants;
@@ -24,6 +26,7 @@ mod outbox;
 mod post;
 mod queue;
 mod rooms;
+mod subject;
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -111,6 +114,8 @@ struct State {
     own_id_by_stanza_id: BoundedMap<String, String>,
     /// The links whose pubsub node has accepted the subscription.
     subscribed_links: HashSet<LinkId>,
+    /// The bridge is leaving its rooms, and must not join them again.
+    is_stopping: bool,
 }
 
 /// The handle through which the other network's side of a bridge reaches the XMPP server.
@@ -214,10 +219,7 @@ fn with_handlers(component: Component, xmpp: &Arc<XmppHandle>) -> Component {
         })
         .on_disconnect(move |error| disconnected.set_connection_state(Some(error)))
         .on_message(move |link, message| send_if_some(link, messages.on_message(message)))
-        .on_presence(move |link, stanza| {
-            presence.on_presence(stanza);
-            send_if_some(link, None)
-        })
+        .on_presence(move |link, stanza| send_if_some(link, presence.on_presence(stanza)))
 }
 
 /// The future that a handler returns to the component. It sends the handler's response, if there is one.
@@ -288,6 +290,10 @@ impl XmppHandle {
         if error.is_none() {
             self.emit(Event::Connected);
         }
+    }
+
+    pub(crate) fn is_connected(&self) -> bool {
+        is_connected_generation(*self.connection_generation.borrow())
     }
 
     /// Waits until the component is connected, and returns the `connection_generation` that identifies this connection.

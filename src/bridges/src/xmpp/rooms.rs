@@ -9,17 +9,18 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use vesta_client::{Error, stanza};
 use vesta_common::secret::Hidden;
-use vesta_common::text::{strip_invalid_xml_chars, truncated};
+use vesta_common::text::truncated;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaError, ns};
 
 use super::loops::LoopDetector;
+use super::membership::Affiliations;
 use super::messages::RecentMessages;
 use super::occupants::Occupants;
 use super::outbox::is_temporary;
-use super::{Action, Post, XmppHandle, new_id, new_message};
-use crate::link::{LinkId, Origin};
+use super::{Action, Post, XmppHandle, new_id};
+use crate::link::LinkId;
 use crate::names;
 use crate::recent::BoundedMap;
 use crate::status::{Part, now_ms};
@@ -79,11 +80,12 @@ pub(super) struct Room {
     pub(super) bridged_occupants: HashMap<Jid, String>,
     pending_joins: HashMap<Jid, oneshot::Sender<JoinResult>>,
     pub(super) occupants: Occupants,
+    pub(super) affiliations: Affiliations,
     /// Whether the bridge's own occupant is a moderator.
     pub(super) is_moderator: bool,
     pub(super) subject: Option<String>,
     /// The other network's topic, until the room's subject is known.
-    wanted_subject: Option<String>,
+    pub(super) wanted_subject: Option<String>,
     pub(super) messages: RecentMessages,
     pub(super) loops: LoopDetector,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
@@ -102,6 +104,7 @@ impl Room {
             bridged_occupants: Default::default(),
             pending_joins: Default::default(),
             occupants: Default::default(),
+            affiliations: Default::default(),
             is_moderator: false,
             subject: Default::default(),
             wanted_subject: None,
@@ -178,7 +181,7 @@ fn describe_join_error(error: Error, own_jid: &Jid) -> String {
 
 impl XmppHandle {
     /// Runs `act` on the room while holding the state's lock. Fails if the room is not linked.
-    fn with_room<T>(&self, room: &BareJid, act: impl FnOnce(&mut Room) -> T) -> Result<T, Error> {
+    pub(super) fn with_room<T>(&self, room: &BareJid, act: impl FnOnce(&mut Room) -> T) -> Result<T, Error> {
         self.state.lock().rooms.get_mut(room).map(act).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).into())
     }
 
@@ -217,6 +220,9 @@ impl XmppHandle {
                 self.forget_occupant(room, &self.own_jid);
             }
             self.discover_features(room).await;
+            if self.state.lock().is_stopping {
+                return;
+            }
             // `join` does nothing while the bridge is in the room.
             let outcome = self.join(room, &self.own_jid, self.status.protocol).await;
             if let Some(room) = self.state.lock().rooms.get_mut(room) {
@@ -257,38 +263,6 @@ impl XmppHandle {
 
     pub(crate) fn is_moderator(&self, room: &BareJid) -> bool {
         self.with_room(room, |it| it.is_moderator).unwrap_or(false)
-    }
-
-    /// Changes the room's subject to the other network's topic.
-    pub(crate) fn set_subject(&self, room: &BareJid, topic: &str) {
-        if let Some(room) = self.state.lock().rooms.get_mut(room) {
-            room.wanted_subject = None;
-        }
-        let link = self.links_of_room(room).next();
-        let mut change = new_message(MessageType::Groupchat, "");
-        change.append(&Element::new(ns::CLIENT, "subject").with_text(strip_invalid_xml_chars(topic)));
-        let origin = Origin::remote(link, None).incidental(true);
-        self.try_enqueue(link, Action::room_message(room, None, change).with_origin(origin));
-    }
-
-    /// Like [`XmppHandle::set_subject`], but waits until the bridge is in the room, and keeps a subject of which the
-    /// topic is only a shortened copy.
-    pub(crate) fn adopt_subject(&self, address: &BareJid, topic: &str) {
-        if let Some(room) = self.state.lock().rooms.get_mut(address) {
-            room.wanted_subject = Some(topic.into());
-        }
-        self.send_wanted_subject(address);
-    }
-
-    fn send_wanted_subject(&self, address: &BareJid) {
-        let take_change = |room: &mut Room| {
-            room.bridged_occupants.get(&self.own_jid)?;
-            let subject = room.subject.as_ref()?.replace(char::is_whitespace, " ");
-            room.wanted_subject.take().filter(|topic| !subject.starts_with(topic))
-        };
-        if let Ok(Some(topic)) = self.with_room(address, take_change) {
-            self.set_subject(address, &topic);
-        }
     }
 
     /// Makes all remote users leave their rooms.
@@ -347,20 +321,6 @@ impl XmppHandle {
             outcome => outcome?,
         }
         Ok(address)
-    }
-
-    /// Makes a remote user a member, which the room's owner allows by making the bridge an admin. The membership is
-    /// never revoked, because that could lift a ban.
-    async fn grant_membership(&self, room: &BareJid, address: &Jid) -> Result<(), Error> {
-        let item = Element::new(ns::MUC_ADMIN, "item").with("affiliation", "member").with("jid", address.bare_str());
-        let query = Element::new(ns::MUC_ADMIN, "query").with_child(item);
-        match self.request(IqType::Set, room.clone().into(), &query).await {
-            Err(Error::Refused(error)) if matches!(error.condition, Condition::Forbidden | Condition::NotAllowed) => {
-                let text = format!("the room is members-only; make {} an admin of it", self.own_jid.bare_str());
-                Err(StanzaError::new(Condition::RegistrationRequired).with_text(text).into())
-            }
-            outcome => outcome.map(drop),
-        }
     }
 
     /// Joins unless `address` is already in the room. If the room refuses the nickname, tries it with suffixes.
@@ -433,6 +393,34 @@ impl XmppHandle {
         let Some(nick) = self.forget_occupant(room, address) else { return Ok(()) };
         let occupant = room.with_resource(&nick)?;
         let presence = stanza::presence(PresenceType::Unavailable, Some(occupant.into())).with_from(address.clone());
-        self.link.send(presence).await
+        self.link.send(presence).await?;
+        self.revoke_membership(room, address).await
+    }
+
+    /// Waits until the room has processed what the bridge has sent to it.
+    pub(super) async fn wait_for_room(&self, room: &BareJid) -> Result<(), Error> {
+        self.request(IqType::Get, room.clone().into(), &Element::new(ns::DISCO_INFO, "query")).await.map(drop)
+    }
+
+    /// Sends the queued stanzas, and then removes all of the bridge's occupants for good.
+    pub(crate) async fn leave_all_rooms(&self) {
+        self.flush().await;
+        self.remove_remote_users();
+        self.flush().await;
+        self.state.lock().is_stopping = true;
+        let rooms = Vec::from_iter(self.state.lock().rooms.keys().cloned());
+        let leave = async |room: &BareJid| {
+            self.leave(room, &self.own_jid).await?;
+            self.wait_for_room(room).await
+        };
+        for error in futures_util::future::join_all(rooms.iter().map(leave)).await.into_iter().filter_map(Result::err) {
+            tracing::debug!(%error, "a room has not confirmed that the bridge has left");
+        }
+        // Presence has no confirmation, and is written before this.
+        if let Some(host) = &self.host
+            && let Err(error) = self.request(IqType::Get, host.clone(), &Element::new(ns::PING, "ping")).await
+        {
+            tracing::debug!(%error, "the server has not confirmed the bridge's last stanzas");
+        }
     }
 }

@@ -62,6 +62,9 @@ pub struct Node {
     certificate_expiry: CertificateExpiry,
     /// Stops the listeners and background tasks.
     stop_token: CancellationToken,
+    /// The bridges of a single process. They stop first, because they leave their rooms through the server.
+    bridges: tokio::task::JoinSet<()>,
+    bridge_stop_token: CancellationToken,
     tasks: TaskTracker,
 }
 
@@ -107,6 +110,8 @@ impl Node {
             registry: Arc::new(registry),
             certificate_expiry: expiry,
             stop_token: CancellationToken::new(),
+            bridges: Default::default(),
+            bridge_stop_token: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
         // A readiness check returns the reason why the node is not ready, or `None` if the check passes.
@@ -150,7 +155,7 @@ impl Node {
     /// Starts a router without peers, and a connection manager that attaches to it in this process.
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let engine = self.engine_builder.build_initial(&self.settings)?;
-        let bridges = crate::config::bridges::build(&self.settings)
+        let bridges = crate::config::bridges::build(&self.settings, &self.bridge_stop_token)
             .map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
         let is_single_process = true;
         let opening = router::open_store(&self.settings, &self.data_directory, is_single_process);
@@ -177,9 +182,10 @@ impl Node {
         self.start_client_listeners(None, dialer, metrics)?.wait_until_ready().await;
         self.settings_received.cancelled().await;
         for bridge in bridges {
-            self.spawn(async {
-                let error = bridge.await;
-                tracing::error!(error, "a bridge has ended; correct its configuration and restart")
+            self.bridges.spawn(async {
+                if let Err(error) = bridge.await {
+                    tracing::error!(error, "a bridge has ended; correct its configuration and restart")
+                }
             });
         }
         Ok(())
@@ -530,6 +536,8 @@ impl Node {
 
     /// Shuts down gracefully: drains clients, hands over shards, closes links and the database.
     pub async fn stop(mut self) {
+        self.bridge_stop_token.cancel();
+        while self.bridges.join_next().await.is_some() {}
         if let Some(running_router) = &self.router {
             running_router.router.store_queued_messages().await;
         }

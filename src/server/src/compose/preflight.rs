@@ -42,7 +42,7 @@ fn invalid(key: &'static str, reason: impl ToString) -> ComposeError {
 
 fn check_cluster(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
     if roles == Roles::All {
-        bridges::build(settings).map(drop).map_err(|reason| invalid("bridges", reason))
+        bridges::build(settings, &Default::default()).map(drop).map_err(|reason| invalid("bridges", reason))
     } else if bridges::has_local(settings) {
         Err(invalid("bridges", "a cluster's nodes run no bridges; run `vesta bridge` with a file of its own"))
     } else if settings.cluster.join.is_empty() {

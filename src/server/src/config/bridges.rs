@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
 use vesta_common::secret::Hidden;
 
 use super::Settings;
@@ -27,8 +28,11 @@ pub(crate) fn has_local(settings: &Settings) -> bool {
 }
 
 /// Validates all bridges and reads their files. A bridge connects only when awaited.
-pub(crate) fn build(settings: &Settings) -> Result<Vec<BoxFuture<'static, String>>, String> {
-    settings.bridges.build_bridges(None)
+pub(crate) fn build(
+    settings: &Settings,
+    stop: &CancellationToken,
+) -> Result<Vec<BoxFuture<'static, Result<(), String>>>, String> {
+    settings.bridges.build_bridges(None, stop)
 }
 
 /// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no

@@ -1,6 +1,7 @@
 //! Replaces `bridges.rs` in a build without the feature `bridges`.
 
 use futures_util::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
 
 use super::{ConfigError, Settings};
 
@@ -8,7 +9,10 @@ pub(crate) fn has_local(_: &Settings) -> bool {
     false
 }
 
-pub(crate) fn build(_: &Settings) -> Result<Vec<BoxFuture<'static, String>>, String> {
+pub(crate) fn build(
+    _: &Settings,
+    _: &CancellationToken,
+) -> Result<Vec<BoxFuture<'static, Result<(), String>>>, String> {
     Ok(Vec::new())
 }
 

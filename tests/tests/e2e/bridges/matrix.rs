@@ -112,7 +112,7 @@ async fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
     // Files are shared in both directions.
     let uploaded: Value =
         serde_json::from_slice(&juliet.request(Method::POST, "media/v3/upload", b"a picture".into()).await).unwrap();
-    juliet
+    let picture = juliet
         .send(
             "send/m.room.message",
             json!({ "msgtype": "m.image", "body": "../a b.png", "url": uploaded["content_uri"] }),
@@ -122,6 +122,8 @@ async fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
     let link = link.strip_prefix(&format!("http://{listen}")).unwrap();
     assert!(http::get(listen, link).await.is_some_and(|(status, body)| status == 200 && body.contains("a picture")));
     assert_eq!(http::get(listen, &link.replace("/media/", "/media/0")).await.unwrap().0, 404);
+    juliet.send(&format!("redact/{picture}"), json!({})).await;
+    assert_eq!(http::get(listen, link).await.unwrap().0, 404);
     let files = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/rose.png", files.local_addr().unwrap());
     romeo.send(groupchat_xml("m6", &format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")));

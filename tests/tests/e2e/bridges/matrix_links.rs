@@ -45,6 +45,7 @@ async fn manual_works_with_stock_synapse_and_the_link_follows_an_upgrade() {
     juliet.change_membership("ban", puppet.as_str().unwrap()).await;
     romeo.send(groupchat_text("banished"));
     romeo.expect_stanza(&["was not relayed", "banned"]).await;
+    wait_for_row(&single.endpoints, "links", &[("status", "connected"), ("last_error", "banned")]).await;
     juliet.send("send/m.poll.start", json!({ "m.text": [] })).await;
     juliet.wait_for_event(&["m.notice", "@juliet:matrix.test: Your message was not relayed"]).await;
     assert!(!romeo.unmatched_stanzas.iter().any(|it| to_xml(it).contains(">moved<")));

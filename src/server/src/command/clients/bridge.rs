@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use futures_util::future::select_all;
+use futures_util::future::try_join_all;
 use prometheus_client::registry::Registry;
+use tokio_util::sync::CancellationToken;
 use vesta_bridges::BridgeFuture;
 
 use crate::command::common::reload::{Reloader, SettingsSource};
@@ -44,12 +45,13 @@ impl BridgeArguments {
                 format!("set component.server and component.secret_file for {}, or run `vesta serve`", local.domain);
             return Err(config_error(reason).into());
         }
-        let bridges = settings.bridges.build_bridges(Some(&self.protocol)).map_err(config_error)?;
+        let stop = CancellationToken::new();
+        let bridges = settings.bridges.build_bridges(Some(&self.protocol), &stop).map_err(config_error)?;
         if bridges.is_empty() {
             let reason = format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol);
             return Err(config_error(reason).into());
         }
-        build_runtime(settings.threads.max(1))?.block_on(serve(&settings, source, bridges))
+        build_runtime(settings.threads.max(1))?.block_on(serve(&settings, source, bridges, stop))
     }
 
     /// Prints the registration file of the only Matrix bridge.
@@ -66,7 +68,12 @@ impl BridgeArguments {
 }
 
 /// Runs the bridges and the metrics listener until a signal arrives or one of them fails.
-async fn serve(settings: &Settings, source: SettingsSource, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
+async fn serve(
+    settings: &Settings,
+    source: SettingsSource,
+    bridges: Vec<BridgeFuture>,
+    stop: CancellationToken,
+) -> Result<(), Failure> {
     let telemetry = telemetry::start(settings, Roles::All)?;
     let _reloading = Reloader::new(source, None)?.start(&LiveSettings::new(settings.clone()), &telemetry);
     let mut registry = Registry::default();
@@ -78,14 +85,18 @@ async fn serve(settings: &Settings, source: SettingsSource, bridges: Vec<BridgeF
     let metrics = super::metrics_listener::serve(settings, registry);
     // The bridges run on a worker thread, so that their wake-ups do not cross threads.
     let mut running = tokio::task::JoinSet::new();
-    running.spawn(async {
-        let (first_error, _, _) = select_all(bridges).await;
-        first_error
-    });
+    running.spawn(try_join_all(bridges));
+    let stop_on_signal = async {
+        signals::wait_for_stop().await;
+        stop.cancel();
+        std::future::pending().await
+    };
     let outcome = tokio::select! {
-        () = signals::wait_for_stop() => Ok(()),
+        outcome = stop_on_signal => outcome,
         outcome = metrics => outcome,
-        Some(ended) = running.join_next() => Err(Failure::Unreachable(ended.unwrap_or_else(|panic| panic.to_string()))),
+        Some(ended) = running.join_next() => {
+            ended.unwrap_or_else(|panic| Err(panic.to_string())).map(drop).map_err(Failure::Unreachable)
+        }
     };
     telemetry.end().await;
     outcome

@@ -107,7 +107,8 @@ fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
     crate::compose::push::load(settings, Roles::All)?;
     crate::compose::check_addresses_unique(settings)?;
     check_component_secrets(settings)?;
-    crate::config::bridges::build(settings).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
+    crate::config::bridges::build(settings, &Default::default())
+        .map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
     crate::compose::load_trust_store(settings)?;
     secrets::otlp_headers(settings)?;
     for host in &settings.hosts {

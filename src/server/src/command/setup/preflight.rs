@@ -41,7 +41,8 @@ impl Role {
 }
 
 fn check_bridges(settings: &Settings) -> Result<(), Failure> {
-    crate::config::bridges::build(settings).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
+    crate::config::bridges::build(settings, &Default::default())
+        .map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
     Ok(())
 }
 

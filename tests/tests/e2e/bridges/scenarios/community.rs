@@ -62,9 +62,15 @@ impl<N: Network> Community<N> {
         start_bridge(N::PROTOCOL, &write_bridge_file(&self.cluster, "second", self.components, &self.network))
     }
 
-    pub async fn restart_bridge(&mut self) {
-        self.bridge.kill().await;
+    /// Starts the stopped bridge again.
+    pub async fn start_bridge(&mut self) {
+        self.romeo.unmatched_stanzas.clear();
         self.bridge = start_bridge(N::PROTOCOL, &self.bridge_file);
+        self.romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/{}'", N::PROTOCOL)]).await;
+        // IRC users join with the bridge, and keep no messages for it.
+        if N::PROTOCOL == "irc" {
+            self.romeo.expect_stanza(&["<presence", "/Ann|irc'"]).await;
+        }
         self.say_remotely("Ann", "after the restart").await;
         wait_until_connected(&self.cluster.endpoints).await;
     }

@@ -105,8 +105,29 @@ async fn owner_can_allow_a_members_only_room<N: Network>(community: &mut Communi
     run_ctl(access, &format!("room affiliation {ROOM} {bob}@{}.vesta.example outcast", N::PROTOCOL)).await;
     community.network.say("Bob", "banished").await;
     wait_for_row(&community.cluster.endpoints, "drops", &[("reason", "refused")]).await;
+    community.network.rename("Bob", "Rob").await;
+    community.network.say("Bob", "banished again").await;
+    if N::PROTOCOL != "mqtt" {
+        community.network.wait_for("banished again").await;
+    }
     community.say_remotely("Ann", "after the ban").await;
     assert_eq!(count_in_room(&community.romeo, "banished"), 0);
+}
+
+/// The room is members-only here.
+async fn stopped_bridge_leaves_no_occupants_or_members<N: Network>(community: &mut Community<N>) {
+    let ann = format!("from='{ROOM}/Ann|{}'", N::PROTOCOL);
+    community.romeo.unmatched_stanzas.clear();
+    assert!(community.bridge.terminate().await.success());
+    community.romeo.expect_stanza(&[&ann, "type='unavailable'"]).await;
+    community.romeo.expect_stanza(&[&format!("from='{ROOM}/{}'", N::PROTOCOL), "type='unavailable'"]).await;
+    for (affiliation, count) in [("member", 0), ("outcast", 1)] {
+        let query =
+            format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{affiliation}'/></query>");
+        let list = community.romeo.send_iq(&format!("type='get' to='{ROOM}'"), &query).await;
+        assert_eq!(list.matches("<item").count(), count, "{list}");
+    }
+    community.start_bridge().await;
 }
 
 async fn messages_pass_once_while_nodes_restart(community: &mut Community<impl Network>) {
@@ -141,6 +162,7 @@ async fn run_scenarios<N: Network>(network: N) {
         Box::pin(second_bridge_does_not_loop(community)).await;
     }
     Box::pin(owner_can_allow_a_members_only_room(community)).await;
+    Box::pin(stopped_bridge_leaves_no_occupants_or_members(community)).await;
     Box::pin(messages_pass_once_while_nodes_restart(community)).await;
 }
 

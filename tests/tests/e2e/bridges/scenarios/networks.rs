@@ -34,6 +34,9 @@ pub trait Network {
 
     async fn say(&mut self, person: &str, text: &str);
 
+    /// Only on IRC does a new name mean a new address.
+    async fn rename(&mut self, _person: &str, _name: &str) {}
+
     /// All that Ann has received.
     async fn transcript(&self) -> String;
 
@@ -139,6 +142,10 @@ impl Network for Irc {
 
     async fn say(&mut self, person: &str, text: &str) {
         self.people[person].send(format!("PRIVMSG #cell :{text}"));
+    }
+
+    async fn rename(&mut self, person: &str, name: &str) {
+        self.people[person].send(format!("NICK {name}"));
     }
 
     async fn transcript(&self) -> String {

@@ -77,6 +77,8 @@ async fn mqtt_devices_are_offline_without_their_broker_and_commands_have_no_fall
     community.romeo.expect_stanza(&["Ann|mqtt", "type='unavailable'"]).await;
     community.network.broker.start_process().await;
     community.romeo.expect_stanza(&[door, "<status>online<"]).await;
+    community.bridge.terminate().await;
+    community.romeo.expect_stanza(&[door, "type='unavailable'"]).await;
 }
 
 async fn messages_belong_to_people_and_not_to_nicknames(community: &mut Community<Matrix>) {
@@ -155,7 +157,10 @@ async fn relations_outlast_a_restart(community: &mut Community<Matrix>) {
     community.romeo.expect_stanza(&["<reaction>🌹<"]).await;
     // The bridge stores its records four times a second.
     tokio::time::sleep(Duration::from_secs(3)).await;
-    community.restart_bridge().await;
+    community.bridge.kill().await;
+    community.start_bridge().await;
+    // The killed bridge has left Bob in the room.
+    community.romeo.expect_stanza(&["/Bob|matrix'", "type='unavailable'"]).await;
 
     let bob = &community.network.people["Bob"];
     community.romeo.send(correction_xml("old verse", "new verse"));
