@@ -6,7 +6,9 @@ use serde_json::Value;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, SingleServer, free_address};
 use vesta_tests::http::fetch_metric;
 use vesta_tests::poll_until;
+use vesta_xmpp::stanza_error::Condition;
 
+use crate::federation::components::{COMPONENT_DOMAIN, new_component, server_options, start_component};
 use crate::federation::user::{User, to_xml};
 use crate::fixtures::{account_jid, add_users, ctl_json, restart, run_ctl, wait_until};
 use crate::plugins::online_users;
@@ -256,4 +258,45 @@ async fn time_selects_the_nearest_messages_of_a_busy_conversation() {
     assert!(!has(&newest["messages"], "id", "first") && has(&newest["findings"], "cause", "more-messages"));
     let nearest = diagnose(endpoints, "ann", &format!("bob --time {time}")).await;
     assert!(has(&nearest["messages"], "id", "first"), "{nearest:#}");
+    for id in ["first", "n79"] {
+        let by_id = ctl_json(endpoints, &format!("message diagnose --id {id} --time {time}")).await;
+        assert!(has(&by_id["messages"], "id", id), "{by_id:#}");
+    }
+}
+
+#[tokio::test]
+async fn error_from_a_peer_makes_a_message_bounced() {
+    let listen = free_address(None);
+    let server = SingleServer::start_with(&server_options(listen, "")).await;
+    let refusing = new_component(listen, "secret").on_message(|link, message| async move {
+        link.send(message.stanza.error(&Condition::Gone.into()).expect("a message that is no error")).await
+    });
+    let _component = start_component(refusing).await;
+    let [mut ann] = online_users(&server.endpoints, ["ann"]).await;
+    let recipient = format!("bob@{COMPONENT_DOMAIN}");
+    ann.send_chat(&recipient, "hello");
+    ann.expect_stanza(&["<gone"]).await;
+
+    let diagnosis = diagnose(&server.endpoints, "ann", &recipient).await;
+    let [message] = &diagnosis["messages"].as_array().expect("a list")[..] else { panic!("{diagnosis:#}") };
+    assert_eq!(message["state"], "bounced", "{diagnosis:#}");
+}
+
+#[tokio::test]
+async fn findings_cover_push_and_a_sender_with_many_stopped_messages() {
+    let server = SingleServer::start().await;
+    let endpoints = &server.endpoints;
+    let [ann, mut bob] = online_users(endpoints, ["ann", "bob"]).await;
+    (0..12).for_each(|number| ann.send_chat(&account_jid(&format!("bob{number}")), &format!("m{number}")));
+    wait_until("the last drop", async || has(&diagnose(endpoints, "ann", "bob11").await["messages"], "id", "m11"))
+        .await;
+    add_users(endpoints, &["bob11"]).await;
+    assert!(has(&diagnose(endpoints, "ann", "bob11").await["findings"], "cause", "no-push-device"));
+
+    bob.send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", ann.bare_jid)).await;
+    let findings = &diagnose(endpoints, "ann", "bob").await["findings"];
+    assert!(has(findings, "cause", "push-enabled") && has(findings, "cause", "stopped-messages-forgotten"));
+    let mistyped = findings.as_array().unwrap().iter().filter(|it| it["cause"] == "mistyped-recipient");
+    assert_eq!(mistyped.count(), 3, "{findings:#}");
+    assert!(!findings.to_string().contains("bob11"), "{findings:#}");
 }

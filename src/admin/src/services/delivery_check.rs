@@ -13,7 +13,7 @@ use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::routers::undelivered::Refusal;
 use crate::error::{Error, Result};
-use crate::types::{Address, now};
+use crate::types::Address;
 
 /// The most unacknowledged messages in an answer.
 const UNACKED_MAX: usize = 100;
@@ -57,8 +57,16 @@ pub(crate) struct AccountState {
     pub(crate) offline_messages: u64,
     /// `None` if no module stores messages offline.
     pub(crate) offline_messages_max: Option<u64>,
-    /// The time and the id of the sender's messages that a client has not acknowledged.
-    pub(crate) unacked: Vec<(u64, Option<String>)>,
+    pub(crate) has_push_module: bool,
+    /// The sender's messages that a client has not acknowledged.
+    pub(crate) unacked: Vec<UnackedMessage>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct UnackedMessage {
+    /// `None` if the message is not stored.
+    pub(crate) time: Option<u64>,
+    pub(crate) id: Option<String>,
 }
 
 impl Request for CheckDelivery {
@@ -85,6 +93,7 @@ impl Respond<CheckDelivery, Error> for DeliveryCheck {
         if request.is_inbound {
             state.offline_messages = context.offline_message_count().await?;
             state.offline_messages_max = context.hooks.offline_messages_max();
+            state.has_push_module = context.hooks.has_module("push");
             add_sessions(context, &request.sender, &mut state);
         }
         Ok(state)
@@ -102,9 +111,8 @@ fn add_sessions(context: &Context<'_>, sender: &Jid, state: &mut AccountState) {
         for stanza in context.unacked_stanzas(&session) {
             let is_from_sender = stanza.from.as_ref().is_some_and(|from| from.bare_str() == sender.bare_str());
             if is_from_sender && matches!(stanza.kind, StanzaType::Message(_)) && is_shown(&stanza) {
-                // A message that is not stored has no time.
-                let time = if stanza.stored_id() > 0 { StoredId(stanza.stored_id()).arrival_time().0 } else { now() };
-                state.unacked.push((time, stanza.id.as_deref().map(Into::into)));
+                let time = (stanza.stored_id() > 0).then(|| StoredId(stanza.stored_id()).arrival_time().0);
+                state.unacked.push(UnackedMessage { time, id: stanza.id.as_deref().map(Into::into) });
             }
         }
     }

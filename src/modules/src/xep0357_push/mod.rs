@@ -59,6 +59,7 @@ use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
 pub(crate) use self::badge::unread_total_changed;
 pub(crate) use self::stored::STORAGE_KEY;
+pub use self::stored::count_enabled_devices;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[
     SettingsPlace { prefix: "", topic: "messages", section: "push", rank: 1 },

@@ -57,6 +57,14 @@ pub(super) async fn read_valid(store: &dyn Store, account: &BareJid) -> Result<V
     Ok(all)
 }
 
+/// The number of the account's devices that get notifications while they sleep.
+///
+/// # Errors
+/// The store fails.
+pub async fn count_enabled_devices(store: &dyn Store, account: &BareJid) -> Result<usize, StoreError> {
+    Ok(read_valid(store, account).await?.iter().filter(|it| it.is_enabled()).count())
+}
+
 /// Loads the registrations of the account's current credential generation, which rises when its earlier logins must
 /// end.
 pub(super) async fn load_valid(context: &mut Context<'_>) -> Result<Registrations, StoreError> {

@@ -15,7 +15,7 @@ use vesta_wire::administration::AdministrationError;
 use vesta_xmpp::{BareJid, Envelope, FullJid};
 
 pub use self::tap::{StanzaTracer, TracedStanza};
-pub use self::undelivered::{UndeliveredMessage, UndeliveredMessages};
+pub use self::undelivered::{RECORDS_PER_SENDER_MAX, UndeliveredMessage, UndeliveredMessages};
 pub use self::usage::{UsageCounters, UsageCounts};
 
 /// Answers other nodes' administrative requests, whose payloads are opaque to the router.

@@ -14,7 +14,8 @@ use vesta_xmpp::{BareJid, Envelope, Jid};
 
 /// Each sender has its own records, so that one sender's flood does not displace the others'.
 const SENDERS_MAX: usize = 2_000;
-const RECORDS_PER_SENDER_MAX: usize = 10;
+/// A further record displaces its sender's oldest.
+pub const RECORDS_PER_SENDER_MAX: usize = 10;
 const RETENTION_MS: u64 = 24 * 3_600_000;
 /// A longer id or error text is cut.
 const TEXT_BYTES_MAX: usize = 200;

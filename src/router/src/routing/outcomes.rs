@@ -74,8 +74,9 @@ impl RouterCore {
         }
     }
 
-    /// Reports a message that a connection manager has refused as invalid. The router sees only the error `response`.
-    pub(crate) fn report_refusal_by_manager(&self, response: &Envelope) {
+    /// Reports a message of which the router sees only the error `response`, because a connection manager or a peer has
+    /// refused it.
+    pub(crate) fn report_error_response(&self, response: &Envelope, report: Report) {
         if response.kind != StanzaType::Message(MessageType::Error) {
             return;
         }
@@ -87,6 +88,6 @@ impl RouterCore {
             flags: Flags::BODY,
             ..Envelope::new(StanzaType::Message(MessageType::Normal))
         };
-        self.report_outcome(&message, &MessageOutcome::from_error_response(response, None), Report::First);
+        self.report_outcome(&message, &MessageOutcome::from_error_response(response, None), report);
     }
 }

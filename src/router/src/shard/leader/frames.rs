@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vesta_engine::Session;
 use vesta_engine::extension::Decision;
 use vesta_engine::feed::has_visible_content;
+use vesta_engine::outcome::Report;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::InboundEvent;
 use vesta_wire::forward::IngressId;
@@ -45,7 +46,7 @@ impl ShardLeader {
             }
             InboundEvent::Rejected(answer) => {
                 if let Some(answer) = &answer {
-                    self.router.report_refusal_by_manager(answer);
+                    self.router.report_error_response(answer, Report::First);
                 }
                 AccountEvent::Rejected { session: key, answer, guard: new_guard() }
             }

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use vesta_engine::extension::Decision;
 use vesta_engine::message_store::DedupHash;
-use vesta_engine::outcome::has_outcome;
+use vesta_engine::outcome::{Report, has_outcome};
 use vesta_engine::replay::{IdRange, Page};
 use vesta_engine::{DomainKind, StoreError};
 use vesta_telemetry::{Span, Trace};
@@ -115,11 +115,15 @@ impl ShardLeader {
                 // reply is from the local recipient and to the peer. Any other stanza not from a peer is dropped.
                 let is_error_for_peer = stanza.kind.is_error() && stanza.to.as_ref().is_some_and(is_peer);
                 if is_error_for_peer {
-                    self.router.report_refusal_by_manager(&stanza);
+                    self.router.report_error_response(&stanza, Report::First);
                     self.router.send_generated(stanza);
                 }
                 continue;
             };
+            // An error for a room answers one of its copies, which have no outcome.
+            if stanza.kind.is_error() && stanza.to.as_ref().is_some_and(|to| engine.routes().is_host(to.domain())) {
+                self.router.report_error_response(&stanza, Report::Revision);
+            }
             let guard = if has_outcome(&stanza, || true) {
                 batch_guard.clone_with_span(begin_trace(&stanza))
             } else {

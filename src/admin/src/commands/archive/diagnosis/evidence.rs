@@ -8,6 +8,7 @@ use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::outcome::Cause;
 use vesta_engine::{DomainKind, Store, Timestamp, audit, retraction};
 use vesta_modules::xep0045_muc::administration::senders::{Senders, is_local_occupant};
+use vesta_router::inspection::RECORDS_PER_SENDER_MAX;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
 use super::messages::{Archives, MESSAGES_MAX, Observation, Source};
@@ -24,8 +25,11 @@ const TIME_TOLERANCE_MS: u64 = 3_600_000;
 const TIME_MAX: u64 = (1 << 43) - 1;
 /// The most pages that are read from one message store, in each direction.
 const PAGES_MAX: usize = 10;
-/// The most pages that are read from all archives together, to find an id without an address.
+/// The most pages that are read from all archives together in one pass, to find an id without an address.
 const SITE_PAGES_MAX: usize = 40;
+/// Each pass reads backwards, from this long after the given time. A busy site is thus searched near that time first.
+const SITE_PASS_STARTS_MS: [u64; 3] = [1_000, 60_000, TIME_TOLERANCE_MS];
+const MISTYPED_RECIPIENTS_MAX: usize = 3;
 /// `newest_messages` starts at a pair of a message id and an owner number. With this number, it starts below the id.
 const NO_OWNER: i64 = 0;
 
@@ -55,6 +59,8 @@ pub(super) struct Search<'a> {
     pub(super) is_complete: bool,
     /// The number of routers that have not said which messages they have stopped.
     pub(super) silent_routers: usize,
+    /// Whether a router may have forgotten one of the sender's stopped messages of the period.
+    pub(super) has_forgotten_refusals: bool,
     /// The missing accounts to which the sender has written, other than the recipient.
     pub(super) mistyped_recipients: BTreeSet<String>,
 }
@@ -91,6 +97,7 @@ impl<'a> Search<'a> {
             senders: Senders::default(),
             is_complete: true,
             silent_routers: 0,
+            has_forgotten_refusals: false,
             mistyped_recipients: BTreeSet::new(),
         }
     }
@@ -134,14 +141,37 @@ impl<'a> Search<'a> {
         if !archives.of_recipient {
             observations.extend(self.read_peer_queue(sender, recipient).await?);
         }
-        for Undelivered { time, id, refusal, recipient: to, .. } in self.undelivered((Some(sender), None)).await? {
+        self.add_refusals(sender, recipient, &mut observations).await?;
+        Ok(observations)
+    }
+
+    /// Adds the stopped messages that the routers remember, and notes what else they reveal about the sender.
+    async fn add_refusals(&mut self, sender: &Jid, recipient: &Jid, observations: &mut Vec<Observation>) -> Result<()> {
+        let filter = Filter { sender: Some(sender.bare_str().into()), recipient: None, id: None, period: 0..TIME_MAX };
+        let by_router = self.undelivered(filter).await?;
+        self.has_forgotten_refusals = by_router.iter().any(|records| {
+            records.len() >= RECORDS_PER_SENDER_MAX && records.iter().all(|it| it.time > self.period.start)
+        });
+        let mut records = Vec::from_iter(by_router.into_iter().flatten());
+        records.sort_by_key(|it| it.time.abs_diff(self.center));
+        for Undelivered { time, id, refusal, recipient: to, .. } in records {
+            let is_included = self.includes(time, id.as_deref());
             if to == recipient.bare_str() {
-                observations.push(Observation { time, id, source: Source::Refusal(refusal) });
-            } else if refusal.cause == Some(Cause::NoSuchAccount.to_string()) {
+                let is_late_bounce =
+                    time >= self.period.end && id.is_some() && observations.iter().any(|it| it.id == id);
+                if is_included || is_late_bounce {
+                    observations.push(Observation { time, id, source: Source::Refusal(refusal) });
+                }
+            } else if is_included
+                && refusal.cause == Some(Cause::NoSuchAccount.to_string())
+                && self.mistyped_recipients.len() < MISTYPED_RECIPIENTS_MAX
+                && let Ok(account) = BareJid::parse(&to)
+                && !self.call.store.account_exists(&account).await?
+            {
                 self.mistyped_recipients.insert(to);
             }
         }
-        Ok(observations)
+        Ok(())
     }
 
     /// The sender and the recipient of the newest message with the search's id. One of them may be known.
@@ -151,7 +181,13 @@ impl<'a> Search<'a> {
         recipient: Option<&Jid>,
     ) -> Result<Option<(Jid, Jid)>> {
         let parties = (sender, recipient);
-        if let Some(newest) = self.undelivered(parties).await?.into_iter().max_by_key(|it| it.time) {
+        let filter = Filter {
+            sender: sender.map(|it| it.bare_str().into()),
+            recipient: recipient.map(|it| it.bare_str().into()),
+            id: self.id.clone(),
+            period: self.period.clone(),
+        };
+        if let Some(newest) = self.undelivered(filter).await?.into_iter().flatten().max_by_key(|it| it.time) {
             return Ok(Jid::parse(&newest.sender).ok().zip(Jid::parse(&newest.recipient).ok()));
         }
         let mut found = None;
@@ -168,17 +204,12 @@ impl<'a> Search<'a> {
         Ok(found.map(|it| (it.sender.to_bare().into(), it.recipient.to_bare().into())))
     }
 
-    async fn undelivered(&mut self, (sender, recipient): Parties<'_>) -> Result<Vec<Undelivered>> {
-        let filter = Filter {
-            sender: sender.map(|it| it.bare_str().into()),
-            recipient: recipient.map(|it| it.bare_str().into()),
-            id: self.id.clone(),
-            period: self.period.clone(),
-        };
+    /// Each router's records.
+    async fn undelivered(&mut self, filter: Filter) -> Result<Vec<Vec<Undelivered>>> {
         let by_router = self.call.query_all_routers::<Vec<Undelivered>>(Request::Undelivered(filter)).await?;
         let routers = 1 + self.call.router.other_routers().len();
         self.silent_routers = routers.saturating_sub(by_router.len());
-        Ok(by_router.into_iter().flatten().collect())
+        Ok(by_router)
     }
 
     /// A query for the period's newest page.
@@ -301,15 +332,30 @@ impl<'a> Search<'a> {
         Ok(found)
     }
 
-    /// The newest message with the search's id among the newest ones of all archives.
+    /// A message with the search's id, among those of all archives that are nearest to the search's time.
     async fn read_all_archives(&mut self, parties: Parties<'_>) -> Result<Option<Found>> {
+        let mut start = self.period.start;
+        for offset in SITE_PASS_STARTS_MS {
+            let end = (self.center + offset).min(self.period.end);
+            if start < end
+                && let Some(found) = self.read_all_archives_in(start..end, parties).await?
+            {
+                return Ok(Some(found));
+            }
+            start = end;
+        }
+        Ok(None)
+    }
+
+    /// The newest message with the search's id, among the period's newest ones of all archives.
+    async fn read_all_archives_in(&mut self, period: Range<u64>, parties: Parties<'_>) -> Result<Option<Found>> {
         let domains = self.call.router.engine().owning_hosts_by_domain();
         let domains = Vec::from_iter(domains.keys().map(String::as_str));
-        let StoredQuery { after, before, .. } = self.query(View::Archived);
-        let mut start = (before.unwrap_or_default(), NO_OWNER);
+        // The lower bound is exclusive.
+        let after = StoredId(StoredId::first_at_or_after(Timestamp(period.start)).0.saturating_sub(1));
+        let mut start = (StoredId::first_at_or_after(Timestamp(period.end)), NO_OWNER);
         for _ in 0..SITE_PAGES_MAX {
-            let (hits, next) =
-                self.call.store.newest_messages(&domains, after.unwrap_or_default(), start, PAGE_SIZE).await?;
+            let (hits, next) = self.call.store.newest_messages(&domains, after, start, PAGE_SIZE).await?;
             for hit in hits {
                 if let Some(found) = self.select(&hit.owner, hit.id, &hit.stanza, parties).await? {
                     return Ok(Some(found));

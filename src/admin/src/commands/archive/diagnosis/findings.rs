@@ -5,13 +5,14 @@ use serde::Serialize;
 use vesta_engine::extension::Obstacle;
 use vesta_engine::{DomainKind, Store};
 use vesta_modules::xep0045_muc::administration as rooms;
+use vesta_modules::xep0357_push::count_enabled_devices;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use super::wording;
 use crate::command_registry::Call;
 use crate::error::{Notice, Result};
-use crate::services::delivery_check::{AccountState, CheckDelivery};
+use crate::services::delivery_check::{AccountState, CheckDelivery, UnackedMessage};
 use crate::services::routers::local::PeerReport;
 use crate::services::routers::requests::Request;
 use crate::services::routers::undelivered::Refusal;
@@ -57,6 +58,14 @@ impl Finding {
         Severity::Warning.of("router-silent", text)
     }
 
+    pub(super) fn forgotten_refusals() -> Self {
+        let text = notice!(
+            "finding-forgotten-refusals",
+            "Many of the sender's messages were stopped, and only the newest are remembered. Search the log."
+        );
+        Severity::Warning.of("stopped-messages-forgotten", text)
+    }
+
     pub(super) fn mistyped_recipient(address: &str) -> Self {
         let text = notice!("finding-mistyped", "The sender has written to {address}, which does not exist.", address);
         Severity::Warning.of("mistyped-recipient", text)
@@ -76,11 +85,8 @@ impl Finding {
     }
 }
 
-/// The time and the id of each message that the recipient's clients have not acknowledged.
-type Unacked = Vec<(u64, Option<String>)>;
-
 /// The findings in the order of a message's path, and the sender's messages that the recipient's sessions hold.
-pub(super) async fn between(call: &Call, sender: &Jid, recipient: &Jid) -> Result<(Vec<Finding>, Unacked)> {
+pub(super) async fn between(call: &Call, sender: &Jid, recipient: &Jid) -> Result<(Vec<Finding>, Vec<UnackedMessage>)> {
     let engine = call.router.engine().clone();
     let recipient_kind = engine.routes().kind(recipient.domain());
     let request = |is_inbound| CheckDelivery {
@@ -110,6 +116,7 @@ pub(super) async fn between(call: &Call, sender: &Jid, recipient: &Jid) -> Resul
         Some(DomainKind::Host) if exists(call, recipient, &mut findings).await? => {
             let state = call.to_module_call().send_json(&recipient.to_bare(), request(true)).await?;
             findings.extend(describe_recipient(&state));
+            findings.extend(describe_push(call, &recipient.to_bare(), &state).await?);
             unacked = state.unacked;
         }
         Some(DomainKind::Service) if exists(call, recipient, &mut findings).await? => {
@@ -228,6 +235,21 @@ fn describe_recipient(state: &AccountState) -> Vec<Finding> {
     findings
 }
 
+/// Says whether a message would wake one of the recipient's devices.
+async fn describe_push(call: &Call, recipient: &BareJid, state: &AccountState) -> Result<Option<Finding>> {
+    let count = if state.has_push_module { count_enabled_devices(&*call.store, recipient).await? } else { 0 };
+    if count > 0 {
+        let text = notice!(
+            "finding-push-devices",
+            "Devices with push notifications: {count}. Their app server or provider may still refuse a notification.",
+            count
+        );
+        return Ok(Some(Severity::Info.of("push-enabled", text)));
+    }
+    let text = notice!("finding-no-push", "None of the recipient's devices gets push notifications.");
+    Ok((state.receiving_sessions == 0).then(|| Severity::Info.of("no-push-device", text)))
+}
+
 fn describe_offline_storage(state: &AccountState) -> Option<Finding> {
     let Some(limit) = state.offline_messages_max else {
         let text = notice!(
@@ -263,7 +285,12 @@ async fn describe_route(call: &Call, message: &Envelope, domain: &str) -> Result
         let text = if peer.description.to_string().is_empty() {
             notice!("finding-peer-disconnected", "{domain} is not connected.", domain)
         } else {
-            notice!("finding-peer-failing", "{domain} cannot be reached: {rest}", domain, rest = peer.description)
+            notice!(
+                "finding-peer-failing",
+                "{domain} cannot be reached. Last attempt: {rest}",
+                domain,
+                rest = peer.description
+            )
         };
         Severity::Warning.of("peer-failing", text)
     }))

@@ -26,8 +26,10 @@ pub(super) enum Source {
     SenderArchive,
     RecipientArchive,
     OfflineStorage,
-    /// A session of the recipient holds it, and the client has not acknowledged it.
-    Session,
+    /// A session of the recipient holds it, and the client has not acknowledged it. Only a stored message has a time.
+    Session {
+        has_time: bool,
+    },
     PeerQueue,
     /// An archive has its tombstone.
     Retraction,
@@ -58,7 +60,8 @@ enum State {
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct Message {
-    time: Time,
+    /// Null for a message that only a session holds.
+    time: Option<Time>,
     id: Option<String>,
     state: State,
     /// Whether the sender's archive has it. Null if the sender has no archive here, or has written through a room.
@@ -83,13 +86,18 @@ impl Group {
         self.sources.iter().any(|own| discriminant(own) == discriminant(source))
     }
 
-    fn may_take(&self, observation: &Observation) -> bool {
+    fn may_take(&self, observation: &Observation, archives: Archives) -> bool {
         let is_same = self.id == observation.id && self.time.abs_diff(observation.time) <= SAME_MESSAGE_MS;
         match &observation.source {
             // Several stores can report these.
             Source::Retraction | Source::Relay => is_same,
             // A stopped message never reaches the recipient's archive, so that one was sent again with the same id.
             Source::Refusal(_) if self.has(&Source::RecipientArchive) => false,
+            // A message for a peer can bounce hours later, when it expires in the queue.
+            source @ Source::Refusal(_) if !archives.of_recipient && self.id.is_some() && !is_same => {
+                let is_later = self.id == observation.id && self.time < observation.time;
+                is_later && !self.has(source) && !self.has(&Source::PeerQueue)
+            }
             source => is_same && !self.has(source),
         }
     }
@@ -105,8 +113,9 @@ impl Group {
             None => self.state_of_accepted(archives),
         };
         let has_sender_archive = archives.of_sender && !self.has(&Source::Relay);
+        let has_time = self.sources.iter().any(|source| !matches!(source, Source::Session { has_time: false }));
         Message {
-            time: Time(self.time),
+            time: has_time.then_some(Time(self.time)),
             state,
             sender_archive: has_sender_archive.then(|| self.has(&Source::SenderArchive)),
             recipient_archive: archives.of_recipient.then(|| self.has(&Source::RecipientArchive)),
@@ -124,7 +133,7 @@ impl Group {
                 State::StoredOffline,
                 notice!("diagnosis-waiting", "It waits in offline storage for the recipient's client."),
             )
-        } else if self.has(&Source::Session) {
+        } else if self.has(&Source::Session { has_time: true }) {
             let text =
                 notice!("diagnosis-unacknowledged", "A session holds it, and its client has not acknowledged it.");
             (State::Unacknowledged, text)
@@ -157,7 +166,7 @@ impl Group {
 pub(super) fn combine(observations: Vec<Observation>, archives: Archives, center: u64) -> (Vec<Message>, bool) {
     let mut groups = Vec::<Group>::new();
     for observation in observations {
-        let candidates = groups.iter_mut().filter(|group| group.may_take(&observation));
+        let candidates = groups.iter_mut().filter(|group| group.may_take(&observation, archives));
         match candidates.min_by_key(|group| group.time.abs_diff(observation.time)) {
             Some(group) => group.sources.push(observation.source),
             None => {
@@ -195,5 +204,18 @@ mod tests {
             states,
             [(State::StoredOffline, Some(true)), (State::Delivered, Some(true)), (State::Dropped, Some(false))]
         );
+    }
+
+    #[test]
+    fn late_bounce_belongs_to_the_message_that_has_waited_for_a_peer() {
+        let at = |time, source| Observation { time, id: Some("1".into()), source };
+        let bounced = Refusal { condition: Some("remote-server-timeout".into()), text: None, cause: None };
+        let observations = vec![
+            at(9_000_000, Source::SenderArchive),
+            at(1_000, Source::SenderArchive),
+            at(3_600_000, Source::Refusal(bounced)),
+        ];
+        let (messages, _) = combine(observations, Archives { of_sender: true, of_recipient: false }, u64::MAX);
+        assert_eq!(Vec::from_iter(messages.iter().map(|it| it.state)), [State::Sent, State::Bounced]);
     }
 }

@@ -23,7 +23,8 @@ use self::messages::{Message, Observation, Source};
 use crate::command_registry::Role::Operator;
 use crate::command_registry::{Call, Effect, Registry};
 use crate::error::Result;
-use crate::types::{Address, Time};
+use crate::services::delivery_check::UnackedMessage;
+use crate::types::{Address, Time, now};
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Message diagnosis. Says what has become of the messages from one address to another, and what would \
@@ -70,8 +71,16 @@ async fn diagnose(call: Call, Question { sender, recipient, time, id }: Question
     };
     let (mut findings, unacked) = findings::between(&call, &sender, &recipient).await?;
     let mut observations = search.observe(&sender, &recipient).await?;
-    for (time, id) in unacked.into_iter().filter(|(time, id)| search.includes(*time, id.as_deref())) {
-        observations.push(Observation { time, id, source: Source::Session });
+    for UnackedMessage { time, id } in unacked {
+        // A message without a time may be of any period.
+        let source = Source::Session { has_time: time.is_some() };
+        let time = time.unwrap_or(search.center.min(now()));
+        if search.includes(time, id.as_deref()) {
+            observations.push(Observation { time, id, source });
+        }
+    }
+    if search.has_forgotten_refusals {
+        findings.push(Finding::forgotten_refusals());
     }
     if !search.is_complete {
         findings.push(Finding::incomplete_search());
@@ -114,7 +123,7 @@ async fn find_parties(search: &mut Search<'_>, sender: Option<&Jid>, recipient: 
     search.find_parties(sender, recipient).await?.ok_or_else(|| {
         not_found!(
             "diagnosis-id-not-found",
-            "no recent message has this id; add its time, or the sender and the recipient"
+            "none of the messages that were searched has this id; add the sender, or the exact time"
         )
     })
 }
