@@ -10,7 +10,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, FullJid, PresenceType, StanzaType};
 
 use super::occupancy::REJOIN_TIMEOUT;
-use super::timeline::QUERY_TIMEOUT;
+use super::timeline::{QUERY_TIMEOUT, RETRY_PAUSE};
 use super::{Departure, Output, RoomEvent, RoomPolicy, Rooms};
 use crate::{Config, Error, Keepalive, stanza};
 
@@ -334,6 +334,35 @@ fn archive_that_refuses_or_is_silent_causes_a_gap_and_releases_live_messages() {
         }
         assert_eq!(fixture.take_bodies(), ["gap", "5"]);
     }
+}
+
+#[test]
+fn query_is_repeated_after_a_temporary_error() {
+    let mut fixture = Fixture::joined_with_archive(&["1"]);
+    fixture.rejoin();
+    fixture.message(&message_xml("3"));
+    for condition in [Condition::ResourceConstraint, Condition::InternalServerError] {
+        let query = fixture.take_sent();
+        fixture.refuse(&query, condition);
+        fixture.wait(RETRY_PAUSE);
+    }
+    let query = fixture.take_sent();
+    fixture.answer_page(&query, &["2", "3"], true);
+    assert_eq!(fixture.take_bodies(), ["2", "3"]);
+}
+
+#[test]
+fn archive_that_keeps_failing_causes_a_gap_and_is_asked_again_at_the_next_rejoin() {
+    let mut fixture = Fixture::joined_with_archive(&["1"]);
+    fixture.rejoin();
+    for _ in 0..QUERY_TIMEOUT.as_secs().div_ceil(RETRY_PAUSE.as_secs()) {
+        let query = fixture.take_sent();
+        fixture.refuse(&query, Condition::ResourceConstraint);
+        fixture.wait(RETRY_PAUSE);
+    }
+    assert_eq!(fixture.take_bodies(), ["gap"]);
+    fixture.rejoin();
+    assert!(xml_of(&fixture.take_sent()).contains("<after>1</after>"));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use vesta_xmpp::payload::archive::{ArchiveResult, Fin, Query};
 use vesta_xmpp::payload::muc::join::HistoryRequest;
 use vesta_xmpp::payload::rsm;
-use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, Envelope, Flags, IqType, StanzaError};
 
 use super::RoomEvent;
@@ -22,8 +22,10 @@ use crate::{random, stanza};
 const PAGE_SIZE: u32 = 100;
 /// When more live messages are held back, the oldest is dropped. The archive has it, or a gap is reported.
 const HELD_MESSAGES_MAX: usize = 1024;
-/// A query fails after this long without a result or a response.
-pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+/// A query fails after this long without a result or a final response.
+pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(25);
+/// A query is repeated this long after a temporary error.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(3);
 
 /// Where in the archive the messages begin that the application has not got.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,8 +40,11 @@ enum Position {
 /// archive's last message.
 struct PendingQuery {
     id: String,
+    page: rsm::Request,
     results: Vec<ArchiveResult>,
     deadline: Instant,
+    /// Set after a temporary error.
+    retry_at: Option<Instant>,
 }
 
 pub(super) struct Timeline {
@@ -90,7 +95,8 @@ impl Timeline {
             let error = StanzaError::new(Condition::ItemNotFound).with_text("The room was created again.");
             self.report_gap(error, now, outputs);
         } else if self.position == Position::Unknown {
-            let error = StanzaError::new(Condition::FeatureNotImplemented).with_text("The room has no archive.");
+            let error = StanzaError::new(Condition::FeatureNotImplemented)
+                .with_text("The room has no archive, or its archive has never answered.");
             self.report_gap(error, now, outputs);
         } else {
             self.request_next_page(now, outputs);
@@ -109,7 +115,8 @@ impl Timeline {
         if message.subject.is_some() {
             self.has_first_history_ended = true;
             if self.position == Position::Unknown && self.query.is_none() {
-                self.send_query(rsm::Request { max: Some(1), position: rsm::Position::Last }, now, outputs);
+                let page = rsm::Request { max: Some(1), position: rsm::Position::Last };
+                self.send_query(page, now + QUERY_TIMEOUT, outputs);
             }
         }
         message.origin.is_after_join = self.has_first_history_ended;
@@ -132,7 +139,9 @@ impl Timeline {
     pub(super) fn on_response(&mut self, response: &Envelope, now: Instant, outputs: &mut Vec<Output>) -> bool {
         let Some(query) = self.query.take_if(|query| response.id.as_deref() == Some(&query.id)) else { return false };
         let fin = read_fin(response);
-        if self.held.is_some() {
+        if fin.as_ref().is_err_and(is_temporary) && now + RETRY_PAUSE < query.deadline {
+            self.query = Some(PendingQuery { retry_at: Some(now + RETRY_PAUSE), ..query });
+        } else if self.held.is_some() {
             match fin {
                 Ok(fin) => self.report_page(query.results, fin, now, outputs),
                 Err(error) => self.report_gap(error, now, outputs),
@@ -146,7 +155,7 @@ impl Timeline {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.query.as_ref().map(|query| query.deadline)
+        self.query.as_ref().map(|query| query.retry_at.unwrap_or(query.deadline))
     }
 
     /// Gives the outstanding query more time, because the client could not have read its response.
@@ -157,6 +166,9 @@ impl Timeline {
     }
 
     pub(super) fn on_timer(&mut self, now: Instant, outputs: &mut Vec<Output>) {
+        if let Some(failed) = self.query.take_if(|query| query.retry_at.is_some_and(|time| time <= now)) {
+            self.send_query(failed.page, failed.deadline, outputs);
+        }
         let has_timed_out = self.query.take_if(|query| query.deadline <= now).is_some();
         if has_timed_out && self.held.is_some() {
             let error = StanzaError::new(Condition::RemoteServerTimeout).with_text("The archive has not answered.");
@@ -169,15 +181,15 @@ impl Timeline {
             Position::After(id) => rsm::Position::After(id.clone()),
             Position::Start | Position::Unknown => rsm::Position::First,
         };
-        self.send_query(rsm::Request { max: Some(PAGE_SIZE), position }, now, outputs);
+        self.send_query(rsm::Request { max: Some(PAGE_SIZE), position }, now + QUERY_TIMEOUT, outputs);
     }
 
-    fn send_query(&mut self, page: rsm::Request, now: Instant, outputs: &mut Vec<Output>) {
+    fn send_query(&mut self, page: rsm::Request, deadline: Instant, outputs: &mut Vec<Output>) {
         let id = random::id();
-        let query = Query { query_id: Some(id.clone()), page: Some(page), ..Query::default() };
+        let query = Query { query_id: Some(id.clone()), page: Some(page.clone()), ..Query::default() };
         let iq = Envelope::iq(IqType::Set, &id, Some(&query.to_element())).with_to(self.room.clone());
         outputs.push(Output::Send(iq));
-        self.query = Some(PendingQuery { id, results: Vec::new(), deadline: now + QUERY_TIMEOUT });
+        self.query = Some(PendingQuery { id, page, results: Vec::new(), deadline, retry_at: None });
     }
 
     fn report_page(&mut self, results: Vec<ArchiveResult>, fin: Fin, now: Instant, outputs: &mut Vec<Output>) {
@@ -203,10 +215,13 @@ impl Timeline {
 
     fn report_gap(&mut self, error: StanzaError, now: Instant, outputs: &mut Vec<Output>) {
         tracing::warn!(room = %self.room, reason = %error, "messages of a room may be missing");
-        let since = match std::mem::replace(&mut self.position, Position::Unknown) {
-            Position::After(id) => id,
+        let since = match &self.position {
+            Position::After(id) => id.clone(),
             Position::Start | Position::Unknown => String::new(),
         };
+        if !is_temporary(&error) {
+            self.position = Position::Unknown;
+        }
         outputs.push(Output::Event(RoomEvent::Missed { since, error }));
         self.release_held(now, outputs);
     }
@@ -243,6 +258,10 @@ impl Timeline {
         // An occupant may repeat itself, so only the history can have duplicates.
         has_new_content || message.delayed_at.is_none()
     }
+}
+
+fn is_temporary(error: &StanzaError) -> bool {
+    error.kind == ErrorType::Wait || error.condition == Condition::InternalServerError
 }
 
 fn read_fin(response: &Envelope) -> Result<Fin, StanzaError> {
