@@ -72,6 +72,8 @@ def test_a_clients_invitation_has_a_landing_page_that_adds_the_contact(company, 
     client = company.connect("ben.braun@localhost")
     page = new_page(locale="es", user_agent="Windows", java_script_enabled=False)
     command = "<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:invite#invite' action='execute'/>"
+    canceled = command.replace("/>", "><x xmlns='jabber:x:data' type='cancel'/></command>")
+    assert "canceled" in client.send(f"<iq type='set' id='c' to='localhost'>{canceled}</iq>", "</iq>")
     result = client.send(f"<iq type='set' id='a' to='localhost'>{command}</iq>", "</iq>")
     page.goto(html.unescape(re.search("landing-url.*?<value>(.*?)<", result)[1]))
     expect(page.get_by_role("heading", level=1)).to_contain_text("ben.braun@localhost")

@@ -9,7 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::{Action, Command, Form, Status};
+use super::{Action, Command, Form, FormKind, Status};
 use crate::disco::{Identity, Info, Item, Items};
 use crate::extension::{Subscription, lock};
 use crate::{Client, IqRequest, random};
@@ -128,6 +128,9 @@ fn read_submission(request: &IqRequest, form: &Form) -> Result<Option<Form>, Sta
         _ => {}
     }
     let submission = command.form.ok_or_else(|| bad_request("The form is missing."))?;
+    if submission.kind == FormKind::Cancel {
+        return Ok(None);
+    }
     for name in form.fields.iter().filter(|field| field.required).filter_map(|field| field.name.as_deref()) {
         if submission.value(name).is_none_or(str::is_empty) {
             return Err(bad_request(format!("The field {name} is required.")));

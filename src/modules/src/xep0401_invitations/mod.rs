@@ -268,7 +268,8 @@ impl IqHandler for Invitations {
             return Err(condition.into());
         }
         command.session.get_or_insert_with(|| context.random_id());
-        if command.action == Some(Action::Cancel) {
+        let has_canceled_form = command.form.as_ref().is_some_and(|form| form.kind == FormKind::Cancel);
+        if command.action == Some(Action::Cancel) || has_canceled_form {
             return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
         }
         let own = Terms { creator: Some(context.account.jid.clone()), ..Terms::default() };

@@ -113,8 +113,11 @@ async fn check_served_commands(mercutio: &User, benvolio: &User) -> CheckResult 
         assert_eq!(stage.submit(&[("name", "Mab")]).await?.notes, ["Hello, Mab"]);
         assert!(is_refused(stage.submit(&[("name", "Mab")]).await, Condition::BadRequest));
 
-        let stage = mercutio.execute(benvolio.jid.clone(), "greet").await?;
-        assert_eq!(stage.send_action(Action::Cancel, None).await?.command.status, Some(Status::Canceled));
+        let canceled_form = Form::new(FormKind::Cancel).with(Field::new("name", ["Mab"]));
+        for (action, form) in [(Action::Cancel, None), (Action::Complete, Some(canceled_form))] {
+            let stage = mercutio.execute(benvolio.jid.clone(), "greet").await?;
+            assert_eq!(stage.send_action(action, form).await?.command.status, Some(Status::Canceled));
+        }
         Ok(())
     };
     tokio::select! {
