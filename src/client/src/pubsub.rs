@@ -112,10 +112,11 @@ impl Client {
     }
 }
 
-/// Builds a submitted form from `options`, whose names omit the prefix `pubsub#`.
+/// Builds a submitted form from `options`, whose names may omit the prefix `pubsub#`.
 fn options_form(form_type: &str, options: &[(&str, &str)]) -> Element {
     let mut form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
     for (name, value) in options {
+        let name = name.strip_prefix("pubsub#").unwrap_or(name);
         form = form.with(Field::new(&format!("pubsub#{name}"), [*value]));
     }
     form.to_element()

@@ -62,6 +62,9 @@ pub(crate) struct Session<'a> {
     room_deadline: Option<Instant>,
     /// Whether the client has stopped reading since the rooms' timer last ran, so that responses may be waiting.
     has_paused_reading: bool,
+    /// A new session becomes inactive only after the server's first answer. If Prosody reads `<inactive/>` together
+    /// with the rejoins, it holds back its answers to them.
+    must_restore_client_state: bool,
     /// Whether the server has sent its closing stream tag, rather than only closing the connection.
     has_server_closed_stream: bool,
 }
@@ -88,6 +91,7 @@ impl<'a> Session<'a> {
             liveness: Liveness::default(),
             room_deadline: None,
             has_paused_reading: false,
+            must_restore_client_state: false,
             has_server_closed_stream: false,
         }
     }
@@ -125,6 +129,7 @@ impl<'a> Session<'a> {
                 self.emit(Event::Resumed);
                 self.step_stream_management(Input::Resumed(handled_count))?;
                 self.update_rooms(Rooms::postpone)?;
+                self.restore_client_state();
             }
             SessionStart::Bound(established, refusal) => {
                 // Discard the previous session's outstanding requests and unsent responses.
@@ -137,13 +142,17 @@ impl<'a> Session<'a> {
                 let offers_stream_management = established.offers_stream_management();
                 self.publish_session_info(established.features);
                 self.step_stream_management(Input::Bound { offers_stream_management })?;
+                self.must_restore_client_state = true;
             }
         }
-        // Each stream begins in the active state (XEP-0352 §4).
+        Ok(())
+    }
+
+    /// Each stream begins in the active state (XEP-0352 §4).
+    fn restore_client_state(&mut self) {
         if self.connection.client_state == ClientState::Inactive {
             self.send_client_state();
         }
-        Ok(())
     }
 
     /// Tells the server whether the client is active, if the server supports that.
@@ -317,6 +326,9 @@ impl<'a> Session<'a> {
     /// Handles one item from the server. An error ends the connection.
     fn handle_item(&mut self, incoming: Incoming) -> Result<(), Error> {
         self.liveness = Liveness { has_received_since_tick: true, is_ping_pending: false };
+        if std::mem::take(&mut self.must_restore_client_state) {
+            self.restore_client_state();
+        }
         match incoming {
             Incoming::Item(item) => self.handle_scanned_item(item)?,
             Incoming::Skipped(skipped) => {
