@@ -1,16 +1,15 @@
-//! Replies to each encrypted message: `omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]`.
+//! Replies to each encrypted message: `omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE`.
 
 use std::error::Error;
 
 use vesta_client::omemo::{Omemo, TrustPolicy};
-use vesta_client::xmpp::BareJid;
 use vesta_client::{Client, Config, Security, Trust};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [account, password, host, port, certificate, store, rooms @ ..] = &arguments[..] else {
-        return Err("usage: omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE [ROOM]".into());
+    let [account, password, host, port, certificate, store] = &arguments[..] else {
+        return Err("usage: omemo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE STORE".into());
     };
     // With a fixed resource, a restarted bot replaces its old session, and gets the messages that wait there.
     let config = Config::new(account, password)?
@@ -21,20 +20,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (client, events) = Client::connect(config).await?;
     tokio::select! {
         reason = events.until_ended() => Err(reason.into()),
-        Err(error) = echo(&client, store, rooms) => Err(error),
+        Err(error) = echo(&client, store) => Err(error),
     }
 }
 
-async fn echo(client: &Client, store: &str, rooms: &[String]) -> Result<(), Box<dyn Error>> {
+async fn echo(client: &Client, store: &str) -> Result<(), Box<dyn Error>> {
     let (omemo, mut messages) = Omemo::start(client, store, TrustPolicy::BlindUntilVerified).await?;
     println!("{}", omemo.fingerprint());
     client.set_available().await?;
-    for room in rooms {
-        let room: BareJid = room.parse()?;
-        // This fails if the room is missing. A join would create it, and leave it locked.
-        client.info(room.clone(), None).await?;
-        client.join(&room, "Bot", Default::default()).await?.set_rejoin_after_kick(true);
-    }
     while let Some(received) = messages.next().await {
         let Ok(message) = received.inspect_err(|error| eprintln!("{error}")) else { continue };
         let Some(body) = &message.body else { continue };

@@ -1,9 +1,10 @@
-"""Profanity's OMEMO (the legacy version, on libsignal-protocol-c) against the client library's example `omemo_bot`.
+"""Profanity's OMEMO (the legacy version, on libsignal-protocol-c) against the client library's encrypted example bots.
 
 The bot is a device of Juliet's account. The witness `juliet` is another session of that account, without keys.
 """
 
 import contextlib
+import os
 import re
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from vesta_process import BINARY
 
 pytestmark = pytest.mark.programs
 
-BOT = Path(BINARY).parent / "examples/omemo_bot"
+EXAMPLES = Path(BINARY).parent / "examples"
 PRINTED_FINGERPRINT = re.compile(r"([0-9a-f]{8}(?: [0-9a-f]{8}){7})\n")
 SHOWN_FINGERPRINT = re.compile(r"'s OMEMO fingerprint: ([0-9a-f-]{71})")
 
@@ -74,11 +75,21 @@ class Profanity:
 @pytest.fixture
 def start_bot(server, juliet, tmp_path):
     """A function that starts the bot and waits until its keys are published. Every start uses the same store."""
+    login = {
+        "XMPP_ACCOUNT": juliet.jid,
+        "XMPP_PASSWORD": PASSWORD,
+        "XMPP_SERVER": f"{DOMAIN}:5222",
+        "XMPP_CA": str(server.ca),
+    }
     with contextlib.ExitStack() as stack:
 
-        def start(*rooms):
-            command = [BOT, juliet.jid, PASSWORD, DOMAIN, 5222, server.ca, tmp_path / "store", *rooms]
-            bot = stack.enter_context(running(command, tmp_path))
+        def start(room=None):
+            store = tmp_path / "store"
+            if room:
+                command = [EXAMPLES / "omemo_room_bot", store, room]
+            else:
+                command = [EXAMPLES / "omemo_bot", juliet.jid, PASSWORD, DOMAIN, 5222, server.ca, store]
+            bot = stack.enter_context(running(command, tmp_path, env=os.environ | login))
             printed_fingerprint(bot)
             return bot
 

@@ -57,6 +57,9 @@ pub enum TransferError {
     /// The data does not have its announced size or hash.
     #[error("the file does not have its announced {0}")]
     Corrupt(&'static str),
+    /// A download has more than this many bytes.
+    #[error("the file is larger than {0} bytes")]
+    TooLarge(u64),
     /// The peer or the server lacks a required feature.
     #[error("{0}")]
     Unsupported(String),

@@ -110,7 +110,7 @@ impl Client {
             let chunk = frame.map_err(|error| connect_error(&url, error))?.into_data().unwrap_or_default();
             size += chunk.len() as u64;
             if size > bytes_max {
-                return Err(connect_error(&url, format!("the file is larger than {bytes_max} bytes")).into());
+                return Err(TransferError::TooLarge(bytes_max));
             }
             writer.write_all(&chunk).await?;
             options.report_progress(size);

@@ -161,7 +161,8 @@ impl Device {
         outcome
     }
 
-    /// Nothing is stored unless both the key and the payload are authentic.
+    /// Nothing is stored unless both the key and the payload are authentic. While the application has not decided about
+    /// the sender's device, a message uses up no key, so that it can be decrypted again.
     fn decrypt_with(
         &mut self,
         sender: &BareJid,
@@ -185,6 +186,10 @@ impl Device {
         let content = payload::open(encrypted, &plaintext)?;
         let fingerprint = fingerprint_of(&session)?;
         let is_trusted = peer.admit(fingerprint, self.policy);
+        if !is_trusted && content.is_some() && !peer.is_distrusted(fingerprint) {
+            self.store.write_peer(sender, &peer)?;
+            return Ok(Decrypted { content, fingerprint, is_trusted, has_used_prekey: false, needs_answer: false });
+        }
         // When two key exchanges cross, some clients keep only the session that they have received. So this device goes
         // on with its own.
         let own_session = peer.current_session(encrypted.sender_device_id, encrypted.version);

@@ -50,12 +50,15 @@ impl Omemo {
     pub async fn download(&self, link: &str, bytes_max: u64, options: &Options) -> Result<Vec<u8>, OmemoError> {
         let (address, secret) = parse_link(link)?;
         let (nonce, key) = secret.split_at(secret.len() - KEY_BYTES);
-        let bytes_max = bytes_max.saturating_add(GCM_TAG_BYTES as u64);
+        let size_max = bytes_max.saturating_add(GCM_TAG_BYTES as u64);
         let mut data = Vec::new();
-        let mut outcome = self.client.download(&format!("https://{address}"), bytes_max, &mut data, options).await;
+        let mut outcome = self.client.download(&format!("https://{address}"), size_max, &mut data, options).await;
         // The link does not say whether its server has TLS.
-        if outcome.is_err() && data.is_empty() && !self.client.network.requires_tls() {
-            outcome = self.client.download(&format!("http://{address}"), bytes_max, &mut data, options).await;
+        if matches!(outcome, Err(TransferError::Xmpp(_))) && data.is_empty() && !self.client.network.requires_tls() {
+            outcome = self.client.download(&format!("http://{address}"), size_max, &mut data, options).await;
+        }
+        if let Err(TransferError::TooLarge(_)) = outcome {
+            return Err(TransferError::TooLarge(bytes_max).into());
         }
         outcome?;
         crypto::open_gcm(key, nonce, &mut data)?;

@@ -77,6 +77,12 @@ impl Inbox {
         self.reader.read_for_application(received).await
     }
 
+    /// Decrypts a message again that was [`OmemoError::Untrusted`], after its device has been verified. `None` if it
+    /// has been decrypted since, or if its device was distrusted when it arrived.
+    pub async fn retry(&mut self, unreadable: Unreadable) -> Option<Result<Message, Unreadable>> {
+        self.reader.read_for_application(*unreadable.message).await
+    }
+
     /// Returns the next message, or `None` once the client has ended. An `Ok` message was encrypted by a trusted device
     /// of its sender. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<Message, Unreadable>> {

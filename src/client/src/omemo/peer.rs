@@ -101,6 +101,10 @@ impl Peer {
         is_blind
     }
 
+    pub(super) fn is_distrusted(&self, fingerprint: Fingerprint) -> bool {
+        self.fingerprints.contains(&(fingerprint, DeviceTrust::Distrusted))
+    }
+
     pub(super) fn set_trust(&mut self, fingerprint: Fingerprint, trust: DeviceTrust) {
         self.fingerprints.retain(|(known, _)| *known != fingerprint);
         self.fingerprints.push((fingerprint, trust));

@@ -213,6 +213,8 @@ fn new_devices_are_trusted_until_one_is_verified() {
         assert_eq!((decrypted.is_trusted, decrypted.fingerprint), (false, laptop.fingerprint()));
 
         romeo.set_trust(&laptop, DeviceTrust::Verified);
+        laptop.tell(&mut romeo, "A later message");
+        assert_eq!(romeo.read(&laptop, &from_laptop), "It is me");
         romeo.tell(&mut laptop, "Hello");
         romeo.set_trust(&phone, DeviceTrust::Distrusted);
         assert!(romeo.try_encrypt(&phone, "Hello").is_none());

@@ -199,6 +199,8 @@ async fn check_files(server: &Server, version: &str) {
     peer.chat(&bot.user.account, uploaded["link"].as_str().unwrap()).await;
     let link = bot.next().await.unwrap().attachment.unwrap();
     assert_eq!(bot.omemo.download(&link, 10, &options).await.unwrap(), b"Dear Romeo");
+    let error = bot.omemo.download(&link, 9, &options).await.unwrap_err();
+    assert_eq!(error.to_string(), "the file is larger than 9 bytes");
 }
 
 async fn check_devices_and_trust(server: &Server) {
@@ -213,7 +215,13 @@ async fn check_devices_and_trust(server: &Server) {
     let reason = bot.next().await.unwrap_err().reason;
     assert!(matches!(reason, OmemoError::Untrusted(it) if it == laptop.fingerprint), "{reason}");
     bot.omemo.set_trust(&account, phone.fingerprint, DeviceTrust::Distrusted).await.unwrap();
-    assert!(matches!(bot.omemo.send(stanza::chat(account, "to none")).await, Err(OmemoError::NoDevice(_))));
+    assert!(matches!(bot.omemo.send(stanza::chat(account.clone(), "to none")).await, Err(OmemoError::NoDevice(_))));
+
+    bot.omemo.set_trust(&account, phone.fingerprint, DeviceTrust::Undecided).await.unwrap();
+    phone.chat(&bot.user.account, "Trust me").await;
+    let unreadable = bot.next().await.unwrap_err();
+    bot.omemo.set_trust(&account, phone.fingerprint, DeviceTrust::Verified).await.unwrap();
+    assert_eq!(bot.inbox.retry(unreadable).await.unwrap().unwrap().body.unwrap(), "Trust me");
 }
 
 async fn check_private_room(server: &Server) {
