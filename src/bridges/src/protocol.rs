@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use vesta_client::Backoff;
 
+use crate::link::{DropReason, Origin};
 use crate::xmpp::{self, ComponentConfig, Events, LinkConfig, XmppHandle};
 use crate::{BridgeFuture, Status};
 
@@ -40,6 +41,9 @@ pub(crate) trait Protocol: Sized + Send + 'static {
         xmpp: &Arc<XmppHandle>,
         events: &mut Events,
     ) -> impl Future<Output = Result<Infallible, String>> + Send;
+
+    /// Removes the messages that a stopping bridge has not sent to the other network, and returns their origins.
+    fn take_unsent(&mut self, xmpp: &XmppHandle) -> Vec<Origin>;
 
     /// Queues the last stanzas of a bridge that is stopping.
     fn before_stop(&mut self, _xmpp: &XmppHandle) -> impl Future<Output = ()> + Send {
@@ -83,10 +87,13 @@ fn build_bridge<P: Protocol>(config: &P::Config, stop: CancellationToken) -> Res
 async fn run_until_stopped<P: Protocol>(
     mut protocol: P,
     xmpp: &Arc<XmppHandle>,
-    events: Events,
+    mut events: Events,
     stop: CancellationToken,
 ) {
-    stop.run_until_cancelled(run_with_reconnect(&mut protocol, xmpp, events)).await;
+    stop.run_until_cancelled(run_with_reconnect(&mut protocol, xmpp, &mut events)).await;
+    for origin in protocol.take_unsent(xmpp).into_iter().chain(xmpp.take_origins(&mut events)) {
+        xmpp.drop_message(&origin, DropReason::LinkDown, "the bridge is stopping");
+    }
     let leave = async {
         protocol.before_stop(xmpp).await;
         xmpp.leave_all_rooms().await;
@@ -99,12 +106,12 @@ async fn run_until_stopped<P: Protocol>(
     }
 }
 
-async fn run_with_reconnect<P: Protocol>(protocol: &mut P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {
+async fn run_with_reconnect<P: Protocol>(protocol: &mut P, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Infallible {
     let mut attempt = 0;
     loop {
         let started = Instant::now();
         let sent_before = xmpp.status.metrics.sent.get();
-        let Err(reason) = protocol.run_session(xmpp, &mut events).await;
+        let Err(reason) = protocol.run_session(xmpp, events).await;
         xmpp.status.mark_disconnected(reason);
         let was_healthy = started.elapsed() > BACKOFF_RESET_AFTER || xmpp.status.metrics.sent.get() > sent_before;
         if was_healthy {

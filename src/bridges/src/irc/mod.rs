@@ -158,6 +158,10 @@ impl Protocol for Irc {
         self.relay.on_disconnect(xmpp);
         outcome
     }
+
+    fn take_unsent(&mut self, _xmpp: &XmppHandle) -> Vec<Origin> {
+        self.relay.outbox.take_unsent()
+    }
 }
 
 /// Validates the links. Returns the IRC side and the XMPP side of each, in the same order.

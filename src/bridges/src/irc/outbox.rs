@@ -124,6 +124,11 @@ impl Outbox {
         outcomes
     }
 
+    /// Removes the messages of which no line has been sent.
+    pub(super) fn take_unsent(&mut self) -> Vec<Origin> {
+        self.messages.drain(..).filter_map(|message| message.origin).collect()
+    }
+
     /// Returns the unconfirmed messages. They are not sent again, because one of them may have caused the disconnect.
     pub(super) fn on_disconnect(&mut self) -> Vec<Origin> {
         self.lines.clear();

@@ -7,6 +7,7 @@
 //! | `worker`, `rooms`, `inbox` | one link's checks and retries; joins and room upgrades; assigning events to links |
 //! | `to_xmpp`, `to_matrix` | message conversion in each direction |
 //! | `users`, `files`, `to_html`, `from_html` | the occupants' Matrix users; their files; formatting |
+//! | `redactions` | removing a message with all its versions |
 //! | `relations`, `journal` | which event is which message; storing that at the homeserver |
 
 mod api;
@@ -15,6 +16,7 @@ mod from_html;
 mod inbox;
 mod journal;
 mod listener;
+mod redactions;
 mod relations;
 mod rooms;
 mod to_html;
@@ -31,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use reqwest::Method;
 use schemars::JsonSchema;
@@ -48,7 +51,7 @@ use self::api::{Api, ApiError, CALLBACK_ERRCODES};
 use self::relations::Relations;
 use self::users::Puppet;
 use self::worker::Worker;
-use crate::link::{DropReason, LinkId};
+use crate::link::{DropReason, LinkId, Origin};
 use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
 use crate::xmpp::{ComponentConfig, Event, Events, LinkConfig, QUEUE_CAPACITY, RoomConfig, RoomEvent, XmppHandle};
@@ -224,6 +227,9 @@ struct Service {
 
 pub(crate) struct Matrix {
     service: Arc<Service>,
+    /// The two ends of each link's queue of events for Matrix.
+    queues: Vec<mpsc::Sender<Event>>,
+    receivers: Vec<Events>,
 }
 
 impl Protocol for Matrix {
@@ -268,8 +274,9 @@ impl Protocol for Matrix {
             relations: rooms.iter().map(|_| Mutex::default()).collect(),
             state: Mutex::default(),
         });
+        let (queues, receivers) = rooms.iter().map(|_| mpsc::channel(QUEUE_CAPACITY)).unzip();
         let links = rooms.into_iter().zip(&config.links).map(|(room, link)| LinkConfig::for_room(room, &link.matrix));
-        Ok((Self { service }, links.collect()))
+        Ok((Self { service, queues, receivers }, links.collect()))
     }
 
     /// There is no connection to lose, so this ends only if the listener fails.
@@ -280,19 +287,17 @@ impl Protocol for Matrix {
             .await
             .map_err(|error| format!("cannot listen on {address}: {error}"))?;
         let listener = axum::serve(socket, listener::routes(service.clone(), xmpp.clone())).into_future();
-        let mut queues = Vec::new();
-        let mut workers = Vec::new();
-        for link in 0..service.rooms.len() {
-            let (queue, receiver) = mpsc::channel(QUEUE_CAPACITY);
-            queues.push(queue);
-            workers.push(Worker { service, xmpp, link }.run(receiver));
-        }
-        let workers = futures_util::future::join_all(workers);
+        let workers = self.receivers.iter_mut().enumerate();
+        let workers = join_all(workers.map(|(link, receiver)| Worker { service, xmpp, link }.run(receiver)));
         tokio::select! {
             ended = listener => Err(format!("the listener has ended: {ended:?}")),
             // `watch_homeserver` never returns, so this branch only keeps the three futures running.
-            (.., never) = async { tokio::join!(workers, dispatch(xmpp, events, &queues), service.watch_homeserver(xmpp)) } => Ok(never),
+            (.., never) = async { tokio::join!(workers, dispatch(xmpp, events, &self.queues), service.watch_homeserver(xmpp)) } => Ok(never),
         }
+    }
+
+    fn take_unsent(&mut self, xmpp: &XmppHandle) -> Vec<Origin> {
+        self.receivers.iter_mut().flat_map(|events| xmpp.take_origins(events)).collect()
     }
 }
 

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::recent::BoundedMap;
 use crate::xmpp::{QUEUE_CAPACITY, RemoteUser, Ticket};
 
+const EDITS_PER_MESSAGE_MAX: usize = 10;
+
 /// Each reaction of one user to one message, with its event id.
 pub(super) type Reactions = Vec<(String, String)>;
 
@@ -50,6 +52,8 @@ pub(super) struct Relations {
     /// The messages from XMPP, by stanza id and by edit key.
     pub(super) sent_by_stanza_id: BoundedMap<String, SentMessage>,
     pub(super) sent_by_edit_key: BoundedMap<String, SentMessage>,
+    /// The newest edits of a message from XMPP, by its original event.
+    pub(super) sent_edits: BoundedMap<String, Vec<SentMessage>>,
     /// The authors of the events from Matrix.
     pub(super) author_by_event: BoundedMap<String, RemoteUser>,
     /// The messages of both sides.
@@ -78,6 +82,11 @@ impl Relations {
     pub(super) fn apply(&mut self, record: Record) {
         match record {
             Record::FromXmpp(message) => {
+                if message.event != message.original_event {
+                    let earlier = self.sent_edits.get(&message.original_event).into_iter().flatten();
+                    let edits = std::iter::once(&message).chain(earlier).take(EDITS_PER_MESSAGE_MAX).cloned().collect();
+                    self.sent_edits.insert(message.original_event.clone(), edits);
+                }
                 self.stanza_id_by_event.insert(message.event.clone(), message.stanza_id.clone());
                 self.event_by_stanza_id.insert(message.stanza_id.clone(), message.original_event.clone());
                 self.sent_by_edit_key.insert(message.edit_key.clone(), message.clone());

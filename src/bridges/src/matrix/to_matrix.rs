@@ -1,15 +1,13 @@
 //! Converts XMPP room messages to Matrix events. Transaction ids are derived from the message, so retries are
 //! idempotent.
 
-use reqwest::Method;
 use ruma_common::EventId;
 use ruma_events::reaction::ReactionEventContent;
 use ruma_events::relation::{Annotation, Reply};
 use ruma_events::room::message::{MessageType, Relation, ReplacementMetadata, RoomMessageEventContent};
-use serde_json::json;
 use vesta_common::text::truncated;
 
-use super::api::{Api, ApiError, split_refusal};
+use super::api::ApiError;
 use super::relations::{Record, SentMessage};
 use super::to_html::to_html;
 use super::{LinkedRoom, Service, digest};
@@ -97,6 +95,13 @@ impl Service {
         from_matrix.or_else(|| self.relations[link.link].lock().event_by_stanza_id.get(stanza_id).cloned())
     }
 
+    /// Keeps an event only if the room still shows it. Nobody would see the edit of another, or what a reply means.
+    async fn if_visible(&self, link: &LinkedRoom, event: Option<String>) -> Result<Option<String>, ApiError> {
+        let Some(event) = event else { return Ok(None) };
+        let location = self.locate(link, &event).await?;
+        Ok((location.room == link.id && !location.is_redacted).then_some(event))
+    }
+
     /// Sends a retraction, a change of reactions or a message as the Matrix user `user`.
     async fn send_post(
         &self,
@@ -116,10 +121,7 @@ impl Service {
                 let Some((redactor, event)) = self.redaction_for(xmpp, link, user, post, target) else {
                     return Ok(PostOutcome::UnknownTarget);
                 };
-                for edit in self.edits_of(link, &event).await? {
-                    self.redact(link, &redactor, &edit, &digest(&[&transaction, &edit])).await?;
-                }
-                self.redact(link, &redactor, &event, &transaction).await?;
+                self.remove_message(link, &redactor, &event).await?;
             }
             (_, Some((target, wanted))) => {
                 let Some(event) = self.event_of(xmpp, link, target) else { return Ok(PostOutcome::UnknownTarget) };
@@ -127,6 +129,7 @@ impl Service {
             }
             _ => {
                 let reply_to = post.reply_to.as_deref().and_then(|id| self.event_of(xmpp, link, id));
+                let reply_to = self.if_visible(link, reply_to).await?;
                 self.send_groupchat_message(link, user, post, reply_to, &transaction).await?;
             }
         }
@@ -180,8 +183,9 @@ impl Service {
             let relations = self.relations[link.link].lock();
             // Matrix ignores an edit from another user.
             let original = relations.sent_by_edit_key.get(&edit_key(id)).filter(|it| it.user == user)?;
-            EventId::parse(&original.original_event).ok()
+            Some(original.original_event.clone())
         });
+        let replaced = self.if_visible(link, replaced).await?.and_then(|event| EventId::parse(event).ok());
         content.relates_to =
             reply_to.and_then(|it| EventId::parse(it).ok()).map(|it| Relation::Reply(Reply::with_event_id(it)));
         if let Some(original) = replaced.clone() {
@@ -211,26 +215,6 @@ impl Service {
         text_content(text, post.is_unstyled)
     }
 
-    /// The newest edits of an event. Each holds a text, which a redaction of the event leaves on the homeserver.
-    async fn edits_of(&self, link: &LinkedRoom, event: &str) -> Result<Vec<String>, ApiError> {
-        let path = ["client", "v1", "rooms", &link.id, "relations", event, "m.replace"];
-        let request = self.api.request(Method::GET, &path, &[("limit", "100")])?;
-        let edits = split_refusal(Api::send(request).await)?.unwrap_or_default();
-        Ok(edits["chunk"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(|it| it["event_id"].as_str().map(Into::into))
-            .collect())
-    }
-
-    async fn redact(&self, link: &LinkedRoom, user: &str, event: &str, transaction: &str) -> Result<(), ApiError> {
-        self.api
-            .call(Method::PUT, &["rooms", &link.id, "redact", event, transaction], Some(user), &json!({}))
-            .await
-            .map(drop)
-    }
-
     /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per
     /// reaction.
     async fn sync_reactions(
@@ -247,7 +231,7 @@ impl Service {
         let (mut kept, removed): (Vec<_>, Vec<_>) =
             before.into_iter().partition(|(reaction, _)| wanted.contains(reaction));
         for (_, event) in removed {
-            self.redact(link, user, &event, &digest(&[transaction, &event])).await?;
+            self.redact(&link.id, user, &event).await?;
         }
         for reaction in wanted {
             if kept.iter().all(|(other, _)| other != reaction) {

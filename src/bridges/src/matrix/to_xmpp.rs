@@ -151,7 +151,8 @@ impl Service {
             "m.reaction" => self.convert_reaction(xmpp, link, sender, id, event.content).await.ok_or(unknown_target),
             "m.room.redaction" => {
                 let target = event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default();
-                return match self.convert_redaction(xmpp, link, sender, target).await.ok_or(unknown_target)? {
+                let conversion = self.convert_redaction(xmpp, link, sender, &event.room_id, target).await;
+                return match conversion.ok_or(unknown_target)? {
                     Conversion::Moderation(_) if !xmpp.is_moderator(&link.room) => Err((
                         DropReason::Refused,
                         "a Matrix moderator has removed a message, but the bridge is no moderator of the room",
@@ -331,12 +332,13 @@ impl Service {
         xmpp: &XmppHandle,
         link: &LinkedRoom,
         redactor: &RemoteUser,
+        room: &str,
         target: &str,
     ) -> Option<Conversion> {
         let author = self.relations[link.link].lock().author_by_event.get(target).cloned();
         let is_by_author = author.as_ref().is_some_and(|it| it.id == redactor.id);
         // A room accepts any redaction from another homeserver, and applies it only if its sender has the right.
-        if !is_by_author && self.is_redacted(&link.id, target).await == Some(false) {
+        if !is_by_author && self.is_redacted(room, target).await == Some(false) {
             return None;
         }
         let reacted_to = self.relations[link.link].lock().reaction_targets.get(target).cloned();
@@ -347,6 +349,10 @@ impl Service {
             return Some(Conversion::Message(author, message.into()));
         }
         let stanza_id = self.stanza_id(xmpp, link, target).await?;
+        if let Err(error) = self.redact_own_edits(link, room, target).await {
+            let error = format!("cannot remove the edits of a removed message: {}", String::from(error));
+            xmpp.status.record_error(Some(link.link), &error);
+        }
         // Without a moderator's rights, a message from Matrix can still be retracted in its author's name.
         let author = match author {
             Some(author) if is_by_author || !xmpp.is_moderator(&link.room) => author,

@@ -65,7 +65,7 @@ impl Service {
         Ok(state.puppets.get(hash).cloned())
     }
 
-    fn is_joined(&self, link: &LinkedRoom, user: &str) -> bool {
+    pub(super) fn is_joined(&self, link: &LinkedRoom, user: &str) -> bool {
         self.state.lock().user_is_joined.get(&(link.id.clone(), user.into())) == Some(&true)
     }
 

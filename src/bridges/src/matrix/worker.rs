@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use ruma_events::room::message::RoomMessageEventContent;
-use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 use vesta_common::backoff;
 use vesta_xmpp::MessageType;
@@ -15,7 +14,7 @@ use super::rooms::CurrentRoom;
 use super::{ENCRYPTED_NOTICE, LinkedRoom, Service};
 use crate::link::{Direction, DropReason, LinkId, Origin};
 use crate::status::Part;
-use crate::xmpp::{Action, Event, XmppHandle, new_id, new_message};
+use crate::xmpp::{Action, Event, Events, XmppHandle, new_id, new_message};
 
 const REJOIN_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a joined room is checked, in case the homeserver has not delivered a change.
@@ -35,7 +34,7 @@ type LinkState = Result<LinkedRoom, String>;
 
 impl Worker<'_> {
     /// The link works without its stored relations too, as with a homeserver that keeps no account data for the bridge.
-    pub(super) async fn run(self, events: mpsc::Receiver<Event>) {
+    pub(super) async fn run(self, events: &mut Events) {
         match self.with_retries(RETRIES_MAX, || Journal::load(self.service, self.link)).await {
             Ok(journal) => {
                 tokio::join!(self.deliver_all(events), journal.keep_saving(self.xmpp));
@@ -49,7 +48,7 @@ impl Worker<'_> {
     }
 
     /// Delivers the link's events, and checks its room again after a change or an interval.
-    async fn deliver_all(&self, mut events: mpsc::Receiver<Event>) {
+    async fn deliver_all(&self, events: &mut Events) {
         let mut retries_max = RETRIES_MAX;
         loop {
             let mut state = self.check(retries_max).await;

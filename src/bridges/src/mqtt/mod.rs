@@ -202,6 +202,10 @@ impl Protocol for Mqtt {
         Err(error)
     }
 
+    fn take_unsent(&mut self, _xmpp: &XmppHandle) -> Vec<Origin> {
+        self.outbox.take_unsent()
+    }
+
     async fn before_stop(&mut self, xmpp: &XmppHandle) {
         self.relay.mark_devices_offline(xmpp).await;
     }

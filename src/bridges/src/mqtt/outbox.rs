@@ -46,6 +46,11 @@ pub(super) struct Outbox {
 }
 
 impl Outbox {
+    /// Removes the messages that wait to be sent.
+    pub(super) fn take_unsent(&mut self) -> Vec<Origin> {
+        self.waiting.drain(..).filter_map(|outgoing| outgoing.origin).collect()
+    }
+
     pub(super) fn push(&mut self, mut message: Message, is_acknowledged: bool, origin: Option<Origin>) {
         // The ids cycle from 1 to just below those that SUBSCRIBE and UNSUBSCRIBE use.
         self.last_packet_id = self.last_packet_id % (SUBSCRIBE_PACKET_ID - 1) + 1;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, MessageType, StanzaError, ns};
 
-use super::{Action, Event, NAMESPACE, RoomEvent, XmppHandle, new_message};
+use super::{Action, Event, Events, NAMESPACE, RoomEvent, XmppHandle, new_message};
 use crate::link::{Direction, DropReason, Origin, Sender};
 use crate::status::{now_ms, printable};
 
@@ -70,6 +70,11 @@ impl XmppHandle {
             }
             Event::Connected | Event::Presence { .. } | Event::Notice { .. } => None,
         }
+    }
+
+    /// Empties a queue of events, and returns the origins of its messages.
+    pub(crate) fn take_origins(&self, events: &mut Events) -> Vec<Origin> {
+        std::iter::from_fn(|| events.try_recv().ok()).filter_map(|event| self.origin_of(&event)).collect()
     }
 
     /// Calls [`XmppHandle::drop_message`] if the event is a message.

@@ -100,7 +100,12 @@ impl XmppHandle {
                 }
                 (event, post)
             }
-            (_, Some(_), _) => return None,
+            (_, Some(linked_room), _) => {
+                let (nick, archived) = linked_room.progress.read_result(&room, &stanza.to_element().ok()?)?;
+                let event = self.on_room_message(&mut state, &room, &nick, &archived)?;
+                self.emit_room_message(&mut state, Event::Room { room, nick, event });
+                return None;
+            }
             // The sender is not a linked room, so this is a pubsub notification or a chat message.
             (_, None, body) => {
                 let message = stanza.to_element().ok()?;
@@ -182,7 +187,7 @@ impl XmppHandle {
         if post.is_empty() || is_ignored || is_own_moderation {
             return None;
         }
-        let is_new = room.record_message(message.attribute("from").unwrap_or_default(), &post);
+        let is_new = room.progress.record_message(message.attribute("from").unwrap_or_default(), &post);
         if may_be_copy && !is_new {
             return None;
         }

@@ -7,6 +7,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, IqType, Jid, StanzaError, ns};
 
 use super::XmppHandle;
+use super::outbox::is_temporary;
+use crate::names;
 use crate::recent::BoundedMap;
 
 /// The affiliations of one room's remote users, as far as the bridge has seen them.
@@ -15,6 +17,7 @@ pub(super) struct Affiliations {
     /// Those whom the bridge has made members, and whose affiliation nobody has changed since.
     granted: HashSet<Jid>,
     is_banned: BoundedMap<Jid, bool>,
+    has_checked_for_leftovers: bool,
 }
 
 impl Affiliations {
@@ -59,9 +62,45 @@ impl XmppHandle {
         }
         // Revoking would lift a ban. The room reports one before it answers this.
         self.wait_for_room(room).await?;
-        if self.with_room(room, |it| it.affiliations.granted.remove(address))? {
+        if self.with_room(room, |it| !it.is_joined_or_joining(address) && it.affiliations.granted.remove(address))? {
             self.set_affiliation(room, address, "none").await?;
         }
         Ok(())
+    }
+
+    /// Takes over the memberships that an earlier process has given, and ends those of absent users. This happens once,
+    /// when the bridge has become a moderator.
+    pub(super) async fn revoke_leftover_memberships(&self, room: &BareJid) -> Result<(), Error> {
+        if !self.with_room(room, |it| it.is_moderator && !it.affiliations.has_checked_for_leftovers)? {
+            return Ok(());
+        }
+        let members = match self.admitted_members(room).await {
+            // A moderator who is no admin has given none.
+            Err(error) if !is_temporary(&error) => Vec::new(),
+            outcome => outcome?,
+        };
+        self.with_room(room, |it| it.affiliations.granted.extend(members.iter().cloned()))?;
+        for address in &members {
+            self.revoke_membership(room, address).await?;
+        }
+        self.with_room(room, |it| it.affiliations.has_checked_for_leftovers = true)
+    }
+
+    /// The remote users among the members of a members-only room. In another room, or with a reserved nickname, a
+    /// membership is not from the bridge.
+    async fn admitted_members(&self, room: &BareJid) -> Result<Vec<Jid>, Error> {
+        let info = self.request(IqType::Get, room.clone().into(), &Element::new(ns::DISCO_INFO, "query")).await?;
+        if !info.is_some_and(|info| info.children().any(|it| it.attribute("var") == Some("muc_membersonly"))) {
+            return Ok(Vec::new());
+        }
+        let item = Element::new(ns::MUC_ADMIN, "item").with("affiliation", "member");
+        let query = Element::new(ns::MUC_ADMIN, "query").with_child(item);
+        let Some(list) = self.request(IqType::Get, room.clone().into(), &query).await? else { return Ok(Vec::new()) };
+        let remote_user = |item: &Element| {
+            let account = BareJid::parse(item.attribute("jid")?).ok()?;
+            let is_admitted = account.domain() == self.own_jid.domain() && item.attribute("nick").is_none();
+            self.address_of(&names::unescape(account.local().filter(|_| is_admitted)?))
+        };
+        Ok(list.children().filter_map(remote_user).collect())
     }
 }

@@ -12,8 +12,10 @@
 //! | `drops` | the one path for dropped messages, and the notices to their senders |
 //! | `nodes` | subscriptions to pubsub nodes |
 //! | `rooms` | the room occupants that represent the bridge and remote users |
+//! | `catch_up` | a room's messages from the time of an outage |
 //! | `membership`, `subject` | remote users' memberships and bans; the room's subject |
 
+mod catch_up;
 mod drops;
 mod fallback;
 mod incoming;

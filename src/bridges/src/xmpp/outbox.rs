@@ -14,16 +14,22 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 use vesta_client::Error;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaType, ns};
 
 use super::queue::{Action, ActionKind, Retry};
+use super::rooms::Room;
 use super::{XmppHandle, new_id};
 use crate::link::{Direction, DropReason, LinkId};
 use crate::status::Part;
 
 const BATCH_SIZE_MAX: usize = 512;
+/// A room's rate limit may refuse one message of a batch, and pass a later one. Smaller batches make that rare.
+const ROOM_BATCH_SIZE_MAX: usize = 64;
+/// For this long after a limit has refused an action, the actions are sent one at a time, which keeps their order.
+const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
 /// The total size of all links' batches. Each action may need one of the connection's 1,024 pending requests.
 const ACTIONS_IN_FLIGHT_MAX: usize = 900;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -46,6 +52,8 @@ struct Failures {
     of_link: u32,
     /// The `connection_generation` of each connection on which the current batch has got no complete answer.
     connections: HashSet<u64>,
+    /// When a limit has last refused an action.
+    throttled_at: Option<Instant>,
 }
 
 impl Failures {
@@ -77,21 +85,54 @@ impl XmppHandle {
     pub(super) async fn run_outbox(&self, link: Option<LinkId>, mut actions: mpsc::Receiver<Action>) {
         let mut batch = Vec::new();
         let mut failures = Failures::default();
-        let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, BATCH_SIZE_MAX);
+        let room = link.and_then(|link| self.links[link].room.as_ref()).map(|it| &it.room);
+        let batch_size_max = if room.is_some() { ROOM_BATCH_SIZE_MAX } else { BATCH_SIZE_MAX };
+        let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, batch_size_max);
         loop {
-            let count = actions.recv_many(&mut batch, batch_size).await;
-            if count == 0 {
-                // The queue is closed.
-                return;
+            let mut count = 0;
+            if let Some(room) = room.filter(|_| actions.is_empty())
+                && let Ok(Some(user)) = self.with_room(room, Room::take_postponed_join)
+            {
+                batch.push(Action::join(room, user));
+            } else {
+                count = actions.recv_many(&mut batch, batch_size).await;
+                if count == 0 {
+                    // The queue is closed.
+                    return;
+                }
+                self.postpone_joins(&mut batch);
             }
-            failures = Failures { of_link: failures.of_link, ..Failures::default() };
-            while let Some(problem) = self.try_send_batch(link, &mut batch, &mut failures).await {
-                self.status.set_problem(link, Part::Queue(Direction::ToXmpp), Some(problem));
-                tokio::time::sleep(RETRY_AFTER).await;
+            failures = Failures { of_batch: 0, connections: HashSet::new(), ..failures };
+            while !batch.is_empty() {
+                let is_throttled =
+                    room.is_some() && failures.throttled_at.is_some_and(|it| it.elapsed() < THROTTLE_PERIOD);
+                let mut rest = batch.split_off(if is_throttled { 1 } else { batch.len() });
+                let problem = self.try_send_batch(link, &mut batch, &mut failures).await;
+                batch.append(&mut rest);
+                if problem.is_some() {
+                    self.status.set_problem(link, Part::Queue(Direction::ToXmpp), problem);
+                    tokio::time::sleep(RETRY_AFTER).await;
+                }
             }
             self.status.set_problem(link, Part::Queue(Direction::ToXmpp), None);
             self.queues.finish(link, count);
         }
+    }
+
+    /// Takes the joins out of a batch, so that they delay no message.
+    fn postpone_joins(&self, batch: &mut Vec<Action>) {
+        let mut state = self.state.lock();
+        batch.retain(|action| match &action.kind {
+            ActionKind::Join(room, user) if let Some(room) = state.rooms.get_mut(room) => {
+                room.postpone_join(user.clone());
+                false
+            }
+            ActionKind::Leave(room, id) if let Some(room) = state.rooms.get_mut(room) => {
+                room.cancel_join(id);
+                true
+            }
+            _ => true,
+        });
     }
 
     /// Sends the batch once, and keeps in it only the actions that must be retried. Returns the reason if any remain.
@@ -116,6 +157,8 @@ impl XmppHandle {
         let problem = self.apply_outcomes(link, batch, outcomes, failures)?;
         if !is_temporary(&problem) {
             failures.of_link += 1;
+        } else if matches!(problem, Error::Refused(_)) {
+            failures.throttled_at = Some(Instant::now());
         }
         Some(problem.to_string())
     }

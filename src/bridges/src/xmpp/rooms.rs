@@ -1,8 +1,7 @@
 //! Manages the bridge's occupants in linked rooms: its own, which receives the room's messages, and one for each remote
 //! user.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -14,6 +13,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaError, ns};
 
+use super::catch_up::Progress;
 use super::loops::LoopDetector;
 use super::membership::Affiliations;
 use super::messages::RecentMessages;
@@ -22,7 +22,6 @@ use super::outbox::is_temporary;
 use super::{Action, Post, XmppHandle, new_id};
 use crate::link::LinkId;
 use crate::names;
-use crate::recent::BoundedMap;
 use crate::status::{Part, now_ms};
 
 /// The maximum number of remote users in one room. The room sends a copy of every stanza to each of them.
@@ -34,8 +33,6 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
 /// After this many rejoin intervals, the bridge checks that it is still in the room.
 const INTERVALS_PER_SELF_PING: u64 = 20;
-/// After a rejoin, the history is read from this long before the last message.
-const HISTORY_OVERLAP_MS: u64 = 10_000;
 
 /// The configuration of an XMPP room that the bridge links to the other network.
 #[derive(Clone, Debug)]
@@ -88,11 +85,9 @@ pub(super) struct Room {
     pub(super) wanted_subject: Option<String>,
     pub(super) messages: RecentMessages,
     pub(super) loops: LoopDetector,
-    /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
-    history_since_ms: Option<u64>,
-    /// The hashes of recent messages, with which the bridge skips the history that it has already seen.
-    seen_messages: BoundedMap<u64, ()>,
-    hasher: RandomState,
+    pub(super) progress: Progress,
+    /// The remote users who join when nothing else waits to be sent. One with a message joins at once.
+    postponed_joins: VecDeque<RemoteUser>,
     /// The bridge's own last join timed out, so remote users do not wait for theirs.
     is_unreachable: bool,
 }
@@ -110,9 +105,8 @@ impl Room {
             wanted_subject: None,
             messages: Default::default(),
             loops: Default::default(),
-            history_since_ms: Default::default(),
-            seen_messages: Default::default(),
-            hasher: Default::default(),
+            progress: Progress::new(),
+            postponed_joins: Default::default(),
             is_unreachable: false,
         }
     }
@@ -147,15 +141,25 @@ impl Room {
         self.pending_joins.remove(address)?.send(outcome).ok()
     }
 
-    /// Records a message for deduplication, and advances `history_since_ms`. Returns whether the message is new.
-    pub(super) fn record_message(&mut self, from: &str, post: &Post) -> bool {
-        self.history_since_ms = self.history_since_ms.max(Some(now_ms().saturating_sub(HISTORY_OVERLAP_MS)));
-        self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.text)), ())
+    pub(super) fn postpone_join(&mut self, user: RemoteUser) {
+        self.cancel_join(&user.id);
+        // Further users would not fit into the room.
+        if self.postponed_joins.len() < BRIDGED_OCCUPANTS_MAX {
+            self.postponed_joins.push_back(user);
+        }
+    }
+
+    pub(super) fn cancel_join(&mut self, id: &str) {
+        self.postponed_joins.retain(|user| user.id != id);
+    }
+
+    pub(super) fn take_postponed_join(&mut self) -> Option<RemoteUser> {
+        self.postponed_joins.pop_front()
     }
 
     /// The `<x/>` element of a join presence. It requests history only on a rejoin, and only if `wants_history`.
     fn join_payload(&mut self, wants_history: bool) -> Element {
-        let history = match self.history_since_ms {
+        let history = match self.progress.since_ms {
             Some(since) if wants_history => {
                 Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string())
             }
@@ -220,6 +224,7 @@ impl XmppHandle {
                 self.forget_occupant(room, &self.own_jid);
             }
             self.discover_features(room).await;
+            let catch_up = self.catch_up(room).await;
             if self.state.lock().is_stopping {
                 return;
             }
@@ -231,8 +236,15 @@ impl XmppHandle {
             let problem = outcome.err().map(|error| describe_join_error(error, &self.own_jid));
             for link in self.links_of_room(room) {
                 self.status.set_problem(Some(link), Part::Xmpp, problem.clone());
+                if let (Err(error), None) = (&catch_up, &problem) {
+                    let text = format!("messages may be missing, because the room's archive cannot be read: {error}");
+                    self.status.record_error(Some(link), &text);
+                }
             }
             self.send_wanted_subject(room);
+            if let Err(error) = self.revoke_leftover_memberships(room).await {
+                tracing::debug!(%room, %error, "cannot check the room's members");
+            }
             // Check again when the connection changes, or after the interval.
             let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
         }
@@ -269,7 +281,10 @@ impl XmppHandle {
     pub(crate) fn remove_remote_users(&self) {
         for (link, config) in self.links.iter().enumerate() {
             let Some(RoomConfig { room, .. }) = &config.room else { continue };
-            let addresses = self.with_room(room, |it| Vec::from_iter(it.bridged_occupants.keys().cloned()));
+            let addresses = self.with_room(room, |it| {
+                it.postponed_joins.clear();
+                Vec::from_iter(it.bridged_occupants.keys().chain(it.pending_joins.keys()).cloned())
+            });
             for address in addresses.into_iter().flatten().filter(|it| *it != self.own_jid) {
                 self.try_enqueue(
                     Some(link),
@@ -370,7 +385,7 @@ impl XmppHandle {
         let (_nick, is_created) = outcome?;
         if is_own {
             // Even if no message arrives, a rejoin must request the history since this first join.
-            self.with_room(room, |it| it.history_since_ms = it.history_since_ms.or(Some(started)))?;
+            self.with_room(room, |it| it.progress.since_ms = it.progress.since_ms.or(Some(started)))?;
         }
         if is_created {
             self.unlock_new_room(room, address).await?;

@@ -5,6 +5,7 @@ use tokio::net::{TcpListener, TcpStream};
 use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::process::{Process, run_program};
 use vesta_tests::{manual, with_timeout};
+use vesta_xmpp::ns;
 
 use super::mqtt::{Broker, PUBSUB_SERVICE, create_node};
 use super::{
@@ -12,7 +13,7 @@ use super::{
     wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
-use crate::fixtures::write_file;
+use crate::fixtures::{run_ctl, write_file};
 use crate::plugins::online_users;
 
 /// Starts a server and a bridge, with Romeo in the room. `ROOM` and `ROMEO` in `keys` stand for their addresses.
@@ -59,6 +60,29 @@ async fn message_above_the_xmpp_servers_stanza_limit_is_dropped_alone() {
     broker.publish("", "-t alarms/door -m open").await;
     romeo.expect_stanza(&[">open<"]).await;
     wait_for_row(&single.endpoints, "drops", &[("reason", "too_large")]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow; needs Mosquitto: tests/run --full bridges"]
+async fn backlog_above_the_rooms_rate_limit_keeps_its_order() {
+    let broker = Broker::start("").await;
+    let route = format!("room = '{ROOM}'");
+    let replacements =
+        [("127.0.0.1", &*broker.plaintext_address.to_string()), ("chat = [\"romeo@localhost\"]", &route)];
+    let single = start_server_as_in_manual("mqtt", &replacements).await;
+    run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN}")).await;
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    wait_until_connected(&single.endpoints).await;
+    broker.publish("seq 1 900 |", "-t alarms/door -l").await;
+
+    let mut numbers = Vec::new();
+    while numbers.len() < 900 {
+        let message = romeo.expect_stanza(&["alarms/door'", "<body>"]).await;
+        numbers.push(message.child(ns::CLIENT, "body").unwrap().text().parse::<u32>().unwrap());
+    }
+    // The batch that first meets the limit of 600 is already sent, so it may be reordered.
+    assert_eq!(numbers[780..], Vec::from_iter(781..=900));
 }
 
 async fn check_large_message(version: &str, limits: &str, cause: &str) {

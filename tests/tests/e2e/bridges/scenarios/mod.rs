@@ -25,6 +25,12 @@ fn count_in_room(user: &User, text: &str) -> usize {
     user.unmatched_stanzas.iter().filter(|it| to_xml(it).contains(text)).count()
 }
 
+async fn affiliation_list(owner: &mut User, affiliation: &str) -> String {
+    let query =
+        format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{affiliation}'/></query>");
+    owner.send_iq(&format!("type='get' to='{ROOM}'"), &query).await
+}
+
 async fn fallbacks_are_not_relayed(community: &mut Community<impl Network>) {
     let target = community.say_remotely("Ann", "Is it open?").await;
     community.romeo.send(groupchat_xml("reply", &reply_xml(&target, &"> quoted 🚪\n".repeat(40), "Close it")));
@@ -122,12 +128,16 @@ async fn stopped_bridge_leaves_no_occupants_or_members<N: Network>(community: &m
     community.romeo.expect_stanza(&[&ann, "type='unavailable'"]).await;
     community.romeo.expect_stanza(&[&format!("from='{ROOM}/{}'", N::PROTOCOL), "type='unavailable'"]).await;
     for (affiliation, count) in [("member", 0), ("outcast", 1)] {
-        let query =
-            format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{affiliation}'/></query>");
-        let list = community.romeo.send_iq(&format!("type='get' to='{ROOM}'"), &query).await;
+        let list = affiliation_list(&mut community.romeo, affiliation).await;
         assert_eq!(list.matches("<item").count(), count, "{list}");
     }
+
+    // A killed bridge leaves such a member.
+    let leftover = format!("leftover@{}.vesta.example", N::PROTOCOL);
+    run_ctl(&community.cluster.endpoints, &format!("room affiliation {ROOM} {leftover} member")).await;
     community.start_bridge().await;
+    community.romeo.expect_stanza(&[&leftover, "affiliation='none'"]).await;
+    assert_eq!(affiliation_list(&mut community.romeo, "member").await.matches(&leftover).count(), 0);
 }
 
 async fn messages_pass_once_while_nodes_restart(community: &mut Community<impl Network>) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vesta_tests::poll_until;
 
@@ -11,6 +11,8 @@ use super::networks::{Irc, IrcUser, Matrix, Mqtt, Network};
 use super::{count_in_room, reply_xml};
 use crate::bridges::synapse::MatrixUser;
 use crate::bridges::{ROOM, groupchat_text, groupchat_xml, wait_for_row};
+use crate::federation::user::User;
+use crate::fixtures::wait_until;
 
 fn correction_xml(id: &str, text: &str) -> String {
     groupchat_xml(text, &format!("<body>{text}</body><replace xmlns='urn:xmpp:message-correct:0' id='{id}'/>"))
@@ -21,6 +23,11 @@ fn retraction_xml(target: &str) -> String {
         "retraction",
         &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{target}'/><body>retracted</body>"),
     )
+}
+
+fn moderation_xml(target: &str) -> String {
+    let retract = "<retract xmlns='urn:xmpp:message-retract:1'/>";
+    format!("<moderate xmlns='urn:xmpp:message-moderate:1' id='{target}'>{retract}</moderate>")
 }
 
 async fn event_id(user: &MatrixUser, text: &str) -> String {
@@ -56,6 +63,12 @@ async fn irc_bridge_reads_the_topic_regains_its_nickname_and_puts_messages_first
     let transcript = community.network.transcript().await;
     let (before, _) = transcript.split_once("after the joins").unwrap();
     assert!(before.matches("joined").count() < 20, "{transcript}");
+
+    (0..30).for_each(|number| community.romeo.send(groupchat_text(&format!("verse {number}"))));
+    community.romeo.expect_stanza(&[">verse 29<"]).await;
+    community.network.wait_for("verse 1").await;
+    community.bridge.terminate().await;
+    community.romeo.expect_stanza(&["was not relayed", "stopping"]).await;
 }
 
 #[tokio::test]
@@ -79,6 +92,66 @@ async fn mqtt_devices_are_offline_without_their_broker_and_commands_have_no_fall
     community.romeo.expect_stanza(&[door, "<status>online<"]).await;
     community.bridge.terminate().await;
     community.romeo.expect_stanza(&[door, "type='unavailable'"]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow; needs PostgreSQL, Mosquitto: tests/run --full bridges"]
+async fn bridge_relays_more_missed_messages_than_the_history_holds() {
+    let mut community = Box::pin(Community::start(Mqtt::start().await)).await;
+    community.say_in_room("before").await;
+    let mut romeo = User::new_online(community.cluster.endpoints.client_config(&community.romeo.bare_jid, 1)).await;
+    romeo.join_room(ROOM, "Montague").await;
+    community.cluster.managers[0].process.kill().await;
+    let texts = Vec::from_iter((0..250).map(|number| format!("missed {number}")));
+    texts.iter().for_each(|text| romeo.send(groupchat_text(text)));
+    romeo.expect_stanza(&[">missed 249<"]).await;
+    community.cluster.managers[0].restart();
+    community.network.wait_for("missed 249").await;
+    romeo.send(groupchat_text("after"));
+    community.network.wait_for("after").await;
+
+    let transcript = community.network.transcript().await;
+    let relayed = Vec::from_iter(transcript.lines().filter_map(|line| line.strip_prefix("said ")));
+    assert_eq!(relayed, [vec!["before".to_owned()], texts, vec!["after".to_owned()]].concat());
+}
+
+async fn wait_until_gone(community: &Community<Matrix>, text: &str) {
+    wait_until(text, async || !community.network.transcript().await.contains(text)).await;
+}
+
+async fn removal_covers_every_version(community: &mut Community<Matrix>) {
+    community.say_in_room("rude one").await;
+    community.romeo.send(correction_xml("rude one", "rude two"));
+    community.network.wait_for("rude two").await;
+    let ann = &community.network.people["Ann"];
+    ann.send(&format!("redact/{}", event_id(ann, "rude one").await), json!({})).await;
+    wait_until_gone(community, "rude").await;
+    community.romeo.send(correction_xml("rude one", "polite"));
+    assert!(!ann.wait_for_event(&["polite"]).await.to_string().contains("m.replace"));
+
+    community.say_remotely("Bob", "junk one").await;
+    let bob = &community.network.people["Bob"];
+    let relation = json!({ "rel_type": "m.replace", "event_id": event_id(bob, "junk one").await });
+    let new_content = json!({ "msgtype": "m.text", "body": "junk two" });
+    let edit =
+        json!({ "msgtype": "m.text", "body": "* junk two", "m.new_content": new_content, "m.relates_to": relation });
+    bob.send("send/m.room.message", edit).await;
+    let edit = stanza_id(&community.romeo.expect_stanza(&[">junk two<"]).await);
+    community.romeo.send_iq(&format!("type='set' to='{ROOM}'"), &moderation_xml(&edit)).await;
+    wait_until_gone(community, "junk").await;
+}
+
+/// Bob stays in the old room.
+async fn earlier_messages_can_be_changed_after_an_upgrade(community: &mut Community<Matrix>) {
+    let regretted = community.say_in_room("regretted").await;
+    community.say_in_room("misspelt").await;
+    community.network.people.get_mut("Ann").unwrap().upgrade_room("12").await;
+    community.say_in_room("upgraded").await;
+    community.romeo.send(correction_xml("misspelt", "respelt"));
+    community.network.wait_for("respelt").await;
+    community.romeo.send(retraction_xml(&regretted));
+    let bob = &community.network.people["Bob"];
+    wait_until("the redaction", async || !Value::from(bob.events().await).to_string().contains("regretted")).await;
 }
 
 async fn messages_belong_to_people_and_not_to_nicknames(community: &mut Community<Matrix>) {
@@ -118,10 +191,7 @@ async fn moderators_remove_messages_of_both_sides(community: &mut Community<Matr
 
     let spam = community.say_remotely("Bob", "spam from Matrix").await;
     let event = event_id(&community.network.people["Ann"], "spam from Matrix").await;
-    let moderate = format!(
-        "<moderate xmlns='urn:xmpp:message-moderate:1' id='{spam}'><retract xmlns='urn:xmpp:message-retract:1'/></moderate>"
-    );
-    community.romeo.send_iq(&format!("type='set' to='{ROOM}'"), &moderate).await;
+    community.romeo.send_iq(&format!("type='set' to='{ROOM}'"), &moderation_xml(&spam)).await;
     community.network.people["Ann"].wait_for_event(&["\"type\":\"m.room.redaction\"", &event]).await;
 }
 
@@ -189,6 +259,8 @@ async fn matrix_bridge_keeps_authors_moderation_formatting_and_relations() {
     let community = &mut Box::pin(Community::start(Matrix::new())).await;
     Box::pin(messages_belong_to_people_and_not_to_nicknames(community)).await;
     Box::pin(moderators_remove_messages_of_both_sides(community)).await;
+    Box::pin(removal_covers_every_version(community)).await;
     Box::pin(formatting_and_files_keep_their_form(community)).await;
     Box::pin(relations_outlast_a_restart(community)).await;
+    Box::pin(earlier_messages_can_be_changed_after_an_upgrade(community)).await;
 }
