@@ -21,7 +21,7 @@ impl Service {
         for room in std::iter::once(&link.id).chain(link.earlier_ids.iter().rev()) {
             let Ok(found) = split_refusal(self.api.get(&["rooms", room, "event", event]).await)? else { continue };
             let relation = &found["content"]["m.relates_to"];
-            let replaced = relation["event_id"].as_str().filter(|_| relation["rel_type"] == "m.replace");
+            let replaced = if relation["rel_type"] == "m.replace" { relation["event_id"].as_str() } else { None };
             return Ok(Location {
                 room: room.clone(),
                 original: replaced.unwrap_or(event).into(),

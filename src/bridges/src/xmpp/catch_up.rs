@@ -67,8 +67,11 @@ impl Progress {
 impl XmppHandle {
     /// Relays the missed messages from the room's archive. Does nothing before the first join, or while in the room.
     pub(super) async fn catch_up(&self, room: &BareJid) -> Result<(), Error> {
+        if self.own_nick(room).is_some() {
+            return Ok(());
+        }
         let (since_ms, query_id) = self.with_room(room, |it| (it.progress.since_ms, it.progress.query_id.clone()))?;
-        let Some(since_ms) = since_ms.filter(|_| self.own_nick(room).is_none()) else { return Ok(()) };
+        let Some(since_ms) = since_ms else { return Ok(()) };
         let started_ms = now_ms();
         let start = Some(DateTime::from_unix_ms(since_ms));
         let outcome = self.read_archive(room, Query { query_id: Some(query_id), start, ..Query::default() }).await;

@@ -99,7 +99,7 @@ impl XmppHandle {
         let remote_user = |item: &Element| {
             let account = BareJid::parse(item.attribute("jid")?).ok()?;
             let is_admitted = account.domain() == self.own_jid.domain() && item.attribute("nick").is_none();
-            self.address_of(&names::unescape(account.local().filter(|_| is_admitted)?))
+            if is_admitted { self.address_of(&names::unescape(account.local()?)) } else { None }
         };
         Ok(list.children().filter_map(remote_user).collect())
     }

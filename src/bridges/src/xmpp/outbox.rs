@@ -90,7 +90,8 @@ impl XmppHandle {
         let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, batch_size_max);
         loop {
             let mut count = 0;
-            if let Some(room) = room.filter(|_| actions.is_empty())
+            if actions.is_empty()
+                && let Some(room) = room
                 && let Ok(Some(user)) = self.with_room(room, Room::take_postponed_join)
             {
                 batch.push(Action::join(room, user));
