@@ -95,7 +95,8 @@ impl Service {
         from_matrix.or_else(|| self.relations[link.link].lock().event_by_stanza_id.get(stanza_id).cloned())
     }
 
-    /// Keeps an event only if the room still shows it. Nobody would see the edit of another, or what a reply means.
+    /// Returns the event only if the current room still shows it. Clients hide an edit of any other event, and cannot
+    /// quote it in a reply.
     async fn if_visible(&self, link: &LinkedRoom, event: Option<String>) -> Result<Option<String>, ApiError> {
         let Some(event) = event else { return Ok(None) };
         let location = self.locate(link, &event).await?;

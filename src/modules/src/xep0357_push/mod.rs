@@ -18,6 +18,7 @@
 //! | `registration`, `stored` | a registration; an account's list of them |
 //! | `summary` | which messages cause a notification, and what it says |
 //! | `history` | a registration's rate limit and deduplication |
+//! | `traces` | the traces that later notifications continue |
 //! | `third_party` | publishing to another app server |
 //! | `app_server` | the built-in app server's devices |
 //! | `notifier`, `badge` | selecting the registrations to notify; the unread count |
@@ -42,6 +43,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod third_party;
+mod traces;
 pub(crate) mod user_devices;
 
 use std::sync::Arc;

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use vesta_engine::hooks::{Activity, Context, Flow, Hook, SessionActivity, SessionAvailable, Signal, Timer, Watcher};
 use vesta_engine::push::{Content, Kind, Notification, Platform};
 use vesta_engine::{Session, StoreError};
+use vesta_telemetry::in_trace;
 use vesta_xmpp::{Envelope, Flags, Jid};
 
 use super::history::{Admission, Histories, History, MessageKey};
@@ -17,7 +18,7 @@ use super::registration::{Registration, Target};
 use super::room_titles::RoomTitles;
 use super::stored::{self, Registrations};
 use super::summary::{Summary, is_groupchat, is_notifiable};
-use super::{Config, badge, cancellation, third_party};
+use super::{Config, badge, cancellation, third_party, traces};
 use crate::xep0492_notification_settings::{self as settings, Level};
 
 /// Bounds the parsing when a session with a long queue is detached.
@@ -226,10 +227,15 @@ impl Notifier {
         let account = context.account.jid.clone();
         let node = registration.target.node.clone().unwrap_or_default();
         let notification = Notification { account, node, device: native.address.clone(), content };
-        match Box::pin(self.room_titles.get(context, notification.content.conversation.as_deref())).await {
-            Some(title) => gateway.0.send_from_room(notification, title),
-            None => gateway.0.send(notification),
-        }
+        let title = Box::pin(self.room_titles.get(context, notification.content.conversation.as_deref())).await;
+        let trace = traces::of_message(context.account, notification.content.id.as_deref());
+        let enqueue = async {
+            match title {
+                Some(title) => gateway.0.send_from_room(notification, title),
+                None => gateway.0.send(notification),
+            }
+        };
+        Box::pin(in_trace(trace, enqueue)).await;
         context.count_event("push", "queued", 1);
     }
 }
@@ -242,6 +248,7 @@ impl Watcher for Notifier {
 
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
         if is_notifiable(context, stanza) {
+            traces::record(context.account, stanza);
             // A room sends a separate message to each resource of an occupant, so only the addressed resource is
             // notified.
             let is_for_occupant = is_groupchat(stanza) && !stanza.flags.has(Flags::FEED);

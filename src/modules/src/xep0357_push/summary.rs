@@ -12,7 +12,7 @@ use crate::xep0430_inbox::message as inbox;
 
 const BODY_CHARS_MAX: usize = 500;
 /// A longer id is left out, so that a sender cannot push the payload over a provider's size limit.
-const ID_BYTES_MAX: usize = 128;
+pub(super) const ID_BYTES_MAX: usize = 128;
 /// An older proposal, left by a session that has ended, is a missed call and does not ring.
 const CALL_AGE_MS_MAX: u64 = 60_000;
 const ENCRYPTION_NAMESPACES: [&str; 4] = [ns::ENCRYPTION, ns::OMEMO, ns::OMEMO_LEGACY, ns::OPENPGP];

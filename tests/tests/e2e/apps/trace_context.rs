@@ -171,6 +171,31 @@ async fn trace_continues_from_every_router_to_webhooks_plugins_and_push() {
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js: tests/run --ci"]
+async fn deferred_notification_continues_the_trace_of_its_newest_message() {
+    const RATE_LIMIT: usize = 8;
+    let receiver = Receiver::start().await;
+    let providers = Providers::start().await;
+    let server = SingleServer::start_with(&options(receiver.http_address, &providers.config())).await;
+    let endpoints = &server.endpoints;
+    add_users(endpoints, &["ann", "ben"]).await;
+    super::push_providers::add_device(endpoints, "ben", "android", &[("service", "fcm"), ("token", DEVICE)]).await;
+    let token = issue_token(endpoints).await;
+
+    // Each waits for its notification, so that the queue merges none.
+    for count in 1..=RATE_LIMIT {
+        assert_eq!(post_message(&server.process, &token, &trace_parent(1, "00"), "early").await, 200);
+        providers.wait_for(DEVICE, count).await;
+    }
+    for trace_id in [2, TRACE_ID] {
+        assert_eq!(post_message(&server.process, &token, &trace_parent(trace_id, "00"), "late").await, 200);
+    }
+    let pushes = providers.wait_for(DEVICE, RATE_LIMIT + 1).await;
+    let header = pushes[RATE_LIMIT]["headers"]["traceparent"].as_str().unwrap_or_default();
+    assert!(header.starts_with(&format!("00-{TRACE_ID:032x}-")), "{header:?}");
+}
+
+#[tokio::test]
 async fn trace_continues_through_the_stanzas_that_a_command_causes() {
     let receiver = Receiver::start().await;
     let mut webhook = Webhook::start("message.offline").await;

@@ -25,7 +25,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-management", "vesta-engine vesta-notice vesta-wire vesta-xmpp"),
     ("vesta-import-export", "vesta-engine vesta-management vesta-modules vesta-notice vesta-storage vesta-xmpp"),
-    ("vesta-modules", "vesta-engine vesta-management vesta-notice vesta-xmpp"),
+    ("vesta-modules", "vesta-engine vesta-management vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-notice", ""),
     ("vesta-plugins", "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-push", "vesta-common vesta-engine vesta-telemetry vesta-xmpp"),
