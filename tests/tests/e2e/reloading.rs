@@ -12,6 +12,8 @@ use vesta_tests::with_timeout;
 use crate::fixtures::{connect_from, ctl_json, wait_for_text, wait_until};
 
 const SETTINGS: &str = "auto_reload = true\nlimits.stanza = 100000";
+/// `setting list` also prints the keys' descriptions, so this text must be in none of them.
+const MOTD: &str = "The apricots are ripe";
 
 /// Changes a file in one step, as Kubernetes does.
 fn rewrite(file: &Path, change: impl Fn(&str) -> String) {
@@ -37,22 +39,21 @@ async fn assert_files_are_reloaded(access: &Endpoints, files: &[&Path]) {
     access.add_user(&address).await;
     let mut before = connect("before").await;
     let server = access.starttls_addresses[0];
+    let lists_motd = async || ctl_json(access, "setting list").await.to_string().contains(MOTD);
     assert!(admits_second_connection(server).await);
+    assert!(!lists_motd().await);
 
     for file in files {
         rewrite(file, |text| {
             let limits = "connections_per_address = 1\nexempt = ['127.0.0.1']";
             let text = text.replace("connections_per_address = 20000", limits).replace("100000", "900000");
-            format!("{text}\n[modules.announcements]\nmotd = 'Reloaded'")
+            format!("{text}\n[modules.announcements]\nmotd = '{MOTD}'")
         });
     }
     wait_until("the limit per address", async || !admits_second_connection(server).await).await;
-    wait_until("the router's settings", async || {
-        ctl_json(access, "setting list").await.to_string().contains("Reloaded")
-    })
-    .await;
+    wait_until("the router's settings", lists_motd).await;
     let mut after = connect("after").await;
-    wait_for_text(&mut after, "Reloaded").await;
+    wait_for_text(&mut after, MOTD).await;
     let long_body = "x".repeat(500_000);
     after.send(&format!("<message type='chat' to='{address}/after'><body>{long_body}</body></message>")).await;
     wait_for_text(&mut after, &long_body).await;
