@@ -201,7 +201,11 @@ impl RateLimiter {
         let size_units = bytes as u64 / SIZE_UNIT_BYTES;
         // Cap the extra charge at half a minute's quota, so that the message itself still fits into the bucket.
         let count = size_units.min(u64::from(per_minute) / 2);
-        self.account_buckets(account).messages.take_many(count, per_minute, now)?;
+        let bucket = &mut self.account_buckets(account).messages;
+        // Charge nothing unless the message itself fits too, or each retry would use up what has drained since the last.
+        let mut trial = *bucket;
+        trial.take_many(count + 1, per_minute, now)?;
+        bucket.take_many(count, per_minute, now)?;
         let is_large = size_units > 0;
         let is_room_limited = self.limits.room_messages_per_minute > 0;
         if !is_large || !is_room_limited {
@@ -286,6 +290,17 @@ mod tests {
         assert!(is_message_allowed(&mut limiter, "hag66@example.com", 11_000), "a sixth of a minute later");
         assert!(!is_message_allowed(&mut limiter, "hag66@example.com", 11_000));
         assert!(is_message_allowed(&mut limiter, "crone1@example.com", 11_000), "each account has its own limit");
+    }
+
+    #[test]
+    fn retries_of_a_large_message_do_not_keep_it_out() {
+        let mut limiter = limiter(Limits { messages_per_minute: 60, ..Limits::default() });
+        let account = BareJid::parse("hag66@example.com").unwrap();
+        while is_message_allowed(&mut limiter, account.as_str(), 0) {}
+        let mut send =
+            |now| limiter.check_size(&account, 4_096, now).and_then(|()| limiter.check_message(&account, now));
+        assert!(send(Timestamp(1_000)).is_err());
+        assert!(send(Timestamp(2_000)).is_ok());
     }
 
     #[test]
