@@ -8,6 +8,7 @@
 //! | `incoming`, `outgoing`, `component` | the three negotiations |
 //! | `session`, `dialback` | an established stream |
 //! | `sender`, `receiver` | the outbound and inbound directions of an established stream |
+//! | `transient_presence` | a component's presence that ends with its stream |
 
 mod component;
 mod dialback;
@@ -20,6 +21,7 @@ mod receiver;
 mod sender;
 mod session;
 mod tls;
+mod transient_presence;
 mod xml;
 
 use std::net::IpAddr;

@@ -14,6 +14,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
 use super::session::NegotiatedStream;
+use super::transient_presence::TransientPresence;
 use super::xml::CloseCause;
 use super::{NEGOTIATION_TIMEOUT, PeerContext};
 
@@ -36,6 +37,7 @@ pub(super) struct Receiver {
     pub(super) stanzas_accepted: u64,
     /// The value of `stanzas_read` when stream management began.
     stanzas_read_before_sm: u64,
+    transient_presence: TransientPresence,
 }
 
 impl Receiver {
@@ -49,6 +51,7 @@ impl Receiver {
             stanzas_read: 0,
             stanzas_accepted: 0,
             stanzas_read_before_sm: 0,
+            transient_presence: TransientPresence::default(),
         }
     }
 
@@ -90,9 +93,23 @@ impl Receiver {
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
+        if negotiated.is_component() {
+            self.transient_presence.record(&stanza);
+        }
         let key = self.take_deduplication_key(stanza.kind, &from);
         self.push(key, stanza);
         Ok(())
+    }
+
+    /// Fills the queue with stanzas that withdraw a component's transient presence, because its stream has ended.
+    pub(super) fn withdraw_transient_presence(&mut self) {
+        while self.has_capacity()
+            && let Some(stanzas) = self.transient_presence.withdraw_next()
+        {
+            for stanza in stanzas {
+                self.push(None, stanza);
+            }
+        }
     }
 
     /// Consumes the id that the peer has announced, and derives a deduplication key from it if the stanza is a message.

@@ -671,11 +671,13 @@ impl Session {
         PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() })
     }
 
-    /// Takes the submission that is in progress, or else starts one. `None` if no stanza is left to submit.
+    /// After the stream's end, takes the submission that is in progress, or else starts one. `None` if no stanza is
+    /// left to submit.
     fn next_submission(&mut self) -> Option<BoxFuture<'static, Option<u64>>> {
         if self.pending_submit.is_some() {
             return self.pending_submit.take();
         }
+        self.receiver.withdraw_transient_presence();
         self.receiver.submit_to_router(&self.context, &self.negotiated)
     }
 }
