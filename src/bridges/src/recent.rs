@@ -37,6 +37,11 @@ impl<K: Clone + Eq + Hash, V> BoundedMap<K, V> {
         std::mem::take(self).entries
     }
 
+    /// The entries, in any order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter()
+    }
+
     pub(crate) fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,

@@ -7,9 +7,11 @@ use vesta_xmpp::BareJid;
 
 use super::announcements::Announcements;
 use super::features::Features;
+use super::line::Line;
+use super::masks::Masks;
 use crate::link::LinkId;
 use crate::status::Part;
-use crate::xmpp::{Action, QUEUE_CAPACITY, RemoteUser, XmppHandle};
+use crate::xmpp::{Action, QUEUE_CAPACITY, RemoteUser, Topic, XmppHandle};
 
 const CHANNEL_MEMBERS_MAX: usize = 20_000;
 
@@ -30,9 +32,12 @@ pub(super) struct Channel {
     pub(super) membership: Membership,
     /// The members, by folded nickname.
     members: BTreeMap<String, RemoteUser>,
+    masks: Masks,
     nick_suffix: String,
     /// The topic that the bridge has last seen or set.
     pub(super) topic: Option<String>,
+    /// The topic that the server has sent for a join, until the join is complete.
+    pub(super) found_topic: Option<Topic>,
     pub(super) announcements: Announcements,
 }
 
@@ -45,8 +50,10 @@ impl Channel {
             key: key.cloned(),
             membership: Membership::Joining,
             members: BTreeMap::new(),
+            masks: Masks::default(),
             nick_suffix: nick_suffix.into(),
             topic: None,
+            found_topic: None,
             announcements: Announcements::default(),
         }
     }
@@ -80,28 +87,63 @@ impl Channel {
     }
 
     /// Records a member of the channel, and has its occupant join the room. Members beyond the limit are ignored.
-    pub(super) fn add_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) {
-        if self.members.len() < CHANNEL_MEMBERS_MAX {
-            // The id does not depend on the server's case mapping, because the room's affiliations refer to it.
-            let member = self
-                .members
-                .entry(features.fold(nick))
-                .or_insert_with(|| RemoteUser::new(&nick.to_ascii_lowercase(), nick, &self.nick_suffix));
-            // A long NAMES reply must leave space for messages, so joins may fill only half of the queue.
-            if xmpp.free_queue_capacity(self.link) > QUEUE_CAPACITY / 2 {
-                xmpp.try_enqueue(Some(self.link), Action::join(&self.room, member.clone()));
-            }
+    /// `mask` is empty if it is unknown.
+    pub(super) fn add_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str, mask: &str) {
+        if self.members.len() >= CHANNEL_MEMBERS_MAX {
+            return;
+        }
+        // The id does not depend on the server's case mapping, because the room's affiliations refer to it.
+        let own_id = nick.to_ascii_lowercase();
+        let id = self.evaded_ban(xmpp, mask, &own_id).unwrap_or(own_id);
+        let new_member = RemoteUser::new(&id, nick, &self.nick_suffix);
+        let member = self.members.entry(features.fold(nick)).or_insert(new_member).clone();
+        if !mask.is_empty() {
+            self.masks.record(mask, &member.id);
+        }
+        self.join_room(xmpp, member);
+    }
+
+    /// The banned id that the member with the id `own_id` has had before. People can share a mask, so an id does not
+    /// count while its holder is in the channel, or if `own_id` is already known for the mask.
+    fn evaded_ban(&self, xmpp: &XmppHandle, mask: &str, own_id: &str) -> Option<String> {
+        let ids = self.masks.ids(mask);
+        if ids.iter().any(|id| id == own_id) {
+            return None;
+        }
+        let is_absent = |id: &str| self.members.values().all(|member| member.id != id);
+        ids.iter().find(|id| xmpp.is_banned(&self.room, id) && is_absent(id)).cloned()
+    }
+
+    /// Learns a member's mask from one of its lines. A NAMES reply has no masks.
+    pub(super) fn record_mask(&mut self, xmpp: &XmppHandle, features: &Features, line: &Line) {
+        let Some(member) = self.member(features, &line.nick) else { return };
+        if self.evaded_ban(xmpp, &line.mask, &member.id).is_some() {
+            self.remove_member(xmpp, features, &line.nick);
+            self.add_member(xmpp, features, &line.nick, &line.mask);
+        } else {
+            self.masks.record(&line.mask, &member.id);
         }
     }
 
-    /// A member has a new nickname. One whom the room has banned keeps the old id, to which the ban applies.
-    pub(super) fn rename_member(&mut self, xmpp: &XmppHandle, features: &Features, old_nick: &str, new_nick: &str) {
-        let Some(member) = self.member(features, old_nick) else { return };
-        self.remove_member(xmpp, features, old_nick);
-        if xmpp.is_banned(&self.room, &member.id) {
-            self.members.insert(features.fold(new_nick), RemoteUser::new(&member.id, new_nick, &self.nick_suffix));
-        } else {
-            self.add_member(xmpp, features, new_nick);
+    /// Has the occupants of all members join the room, unless they are in it.
+    pub(super) fn join_all_members(&self, xmpp: &XmppHandle) {
+        for member in self.members.values() {
+            self.join_room(xmpp, member.clone());
+        }
+    }
+
+    fn join_room(&self, xmpp: &XmppHandle, member: RemoteUser) {
+        // A large channel must leave space for messages, so joins may fill only half of the queue.
+        if xmpp.free_queue_capacity(self.link) > QUEUE_CAPACITY / 2 {
+            xmpp.try_enqueue(Some(self.link), Action::join(&self.room, member));
+        }
+    }
+
+    /// Applies a NICK line.
+    pub(super) fn rename_member(&mut self, xmpp: &XmppHandle, features: &Features, line: &Line) {
+        if self.member(features, &line.nick).is_some() {
+            self.remove_member(xmpp, features, &line.nick);
+            self.add_member(xmpp, features, line.parameter(0), &line.mask);
         }
     }
 

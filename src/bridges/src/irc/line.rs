@@ -12,6 +12,8 @@ const PIECE_BYTES_MIN: usize = 8;
 pub(super) struct Line {
     /// The sender's nickname, or empty for the server.
     pub(super) nick: String,
+    /// The sender's `user@host`, or empty if the line has none.
+    pub(super) mask: String,
     pub(super) command: String,
     pub(super) parameters: Vec<String>,
 }
@@ -41,6 +43,7 @@ impl Line {
         let nick = source.split(['!', '@']).next().filter(|it| !it.contains('.')).unwrap_or_default();
         Self {
             nick: decode_word(nick),
+            mask: source.split_once('!').map(|(_, mask)| decode_word(mask)).unwrap_or_default(),
             command: words.next().unwrap_or_default().to_ascii_uppercase(),
             parameters: words.collect(),
         }

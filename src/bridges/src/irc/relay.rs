@@ -14,12 +14,16 @@ use super::line::{LINES_PER_MESSAGE_MAX, Line, is_middle_parameter, split_into_l
 use super::outbox::{Message, Outbox};
 use super::text::to_styled_text;
 use crate::link::{DropReason, LinkId, Origin};
-use crate::xmpp::{Action, Event, Post, RoomEvent, XmppHandle, new_message};
+use crate::xmpp::{Action, Event, Post, RoomEvent, Topic, XmppHandle, new_message};
 
 /// The server's features and limits.
 const RPL_ISUPPORT: &str = "005";
 /// A channel's topic, after a join.
 const RPL_TOPIC: &str = "332";
+/// Who has set that topic, and when.
+const RPL_TOPICWHOTIME: &str = "333";
+/// The end of the replies to a join.
+const RPL_ENDOFNAMES: &str = "366";
 /// Some of a channel's members. The channel is the last parameter but one.
 const RPL_NAMREPLY: &str = "353";
 /// "Cannot send to channel".
@@ -138,6 +142,11 @@ impl Relay {
     pub(super) fn on_line(&mut self, xmpp: &XmppHandle, line: &Line) {
         let nick = line.nick.as_str();
         let features = &self.features;
+        if !line.mask.is_empty() {
+            for channel in &mut self.channels {
+                channel.record_mask(xmpp, features, line);
+            }
+        }
         match line.command.as_str() {
             RPL_ISUPPORT => self.on_features(xmpp, line),
             "PONG" => self.on_pong(xmpp, line),
@@ -146,7 +155,7 @@ impl Relay {
             "NICK" | "QUIT" => {
                 for channel in &mut self.channels {
                     if line.command == "NICK" {
-                        channel.rename_member(xmpp, features, nick, line.parameter(0));
+                        channel.rename_member(xmpp, features, line);
                     } else {
                         channel.remove_member(xmpp, features, nick);
                     }
@@ -161,8 +170,11 @@ impl Relay {
             }
             _ if line.is_error() => self.on_error(xmpp, line),
             command => {
-                let is_reply = matches!(command, RPL_NAMREPLY | RPL_TOPIC);
-                let position = if is_reply { line.parameters.len().saturating_sub(2) } else { 0 };
+                let position = match command {
+                    RPL_NAMREPLY => line.parameters.len().saturating_sub(2),
+                    RPL_TOPIC | RPL_TOPICWHOTIME | RPL_ENDOFNAMES => 1,
+                    _ => 0,
+                };
                 if let Some(link) = self.find_link(line.parameter(position)) {
                     self.on_channel_line(xmpp, link, line);
                 }
@@ -232,11 +244,12 @@ impl Relay {
         let origin = Origin::remote(Some(link), may_get_reply.then_some(nick));
         match line.command.as_str() {
             "JOIN" if is_own(nick) => channel.set_membership(xmpp, Membership::Joined),
-            "JOIN" => channel.add_member(xmpp, features, nick),
+            "JOIN" => channel.add_member(xmpp, features, nick, &line.mask),
             RPL_NAMREPLY => {
                 let names = line.last_parameter().split(' ').map(|it| features.strip_rank(it));
+                let unknown_mask = "";
                 for name in names.filter(|it| !it.is_empty() && !is_own(it)) {
-                    channel.add_member(xmpp, features, name);
+                    channel.add_member(xmpp, features, name, unknown_mask);
                 }
             }
             "PART" | "KICK" => {
@@ -264,12 +277,17 @@ impl Relay {
             }
             // A topic that has not changed since the last connection must not undo a newer subject.
             RPL_TOPIC => {
-                if let Some(topic) =
+                if let Some(text) =
                     to_styled_text(line.last_parameter()).filter(|it| channel.topic.as_ref() != Some(it))
                 {
-                    xmpp.adopt_subject(&channel.room, channel.topic.insert(topic));
+                    channel.topic = Some(text.clone());
+                    channel.found_topic = Some(Topic { text, set_ms: None });
                 }
             }
+            RPL_TOPICWHOTIME if let Some(topic) = &mut channel.found_topic => {
+                topic.set_ms = line.parameter(3).parse::<u64>().ok().and_then(|seconds| seconds.checked_mul(1_000));
+            }
+            RPL_ENDOFNAMES if let Some(topic) = channel.found_topic.take() => xmpp.adopt_subject(&channel.room, topic),
             _ => {}
         }
     }
@@ -322,11 +340,9 @@ impl Relay {
                 }
             }
             Event::Notice { user, text, .. } => self.outbox.push_notice(self.notice_line(user, text)),
-            // Request NAMES again, because the replies make the bridge rejoin the IRC users to the rooms.
-            Event::Connected => {
-                let joined = self.channels.iter().filter(|it| it.membership == Membership::Joined);
-                for channel in joined {
-                    self.outbox.push_command(format!("NAMES {}", channel.name));
+            Event::InRoom { room, .. } => {
+                if let Some(channel) = self.channels.iter().find(|it| it.room == *room) {
+                    channel.join_all_members(xmpp);
                 }
             }
             _ => xmpp.drop_event(event, DropReason::Unsupported, "send private messages through the linked room"),

@@ -12,6 +12,7 @@ use super::api::{ApiError, ignore_errcode};
 use super::relations::Record;
 use super::{Service, digest};
 use crate::link::LinkId;
+use crate::status::now_ms;
 use crate::xmpp::XmppHandle;
 
 /// With `CHUNK_BYTES`, enough for about 10,000 messages.
@@ -25,6 +26,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default, Serialize, Deserialize)]
 struct Chunk {
     number: u64,
+    /// When the last record was added, in milliseconds since 1970.
+    #[serde(default)]
+    changed_ms: Option<u64>,
     /// They are parsed one by one, so that a later release can add types.
     records: Vec<Value>,
 }
@@ -67,6 +71,11 @@ impl<'a> Journal<'a> {
         Ok(Self { service, link, newest: chunks.pop().unwrap_or_default() })
     }
 
+    /// When the link has last relayed a message, in milliseconds since 1970.
+    pub(super) fn last_record_ms(&self) -> Option<u64> {
+        self.newest.changed_ms
+    }
+
     /// Stores new records until it is dropped.
     pub(super) async fn keep_saving(mut self, xmpp: &XmppHandle) {
         loop {
@@ -90,9 +99,10 @@ impl<'a> Journal<'a> {
                 continue;
             };
             if !has_changed && self.newest.is_full() {
-                self.newest = Chunk { number: self.newest.number.wrapping_add(1), records: Vec::new() };
+                self.newest = Chunk { number: self.newest.number.wrapping_add(1), ..Chunk::default() };
             }
             self.newest.records.push(record);
+            self.newest.changed_ms = Some(now_ms());
             has_changed = true;
             if self.newest.is_full() {
                 break;

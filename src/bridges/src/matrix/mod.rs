@@ -308,7 +308,8 @@ async fn dispatch(xmpp: &XmppHandle, events: &mut Events, queues: &[mpsc::Sender
             Event::Notice { link, .. } => *link,
             Event::Room {
                 room, event: RoomEvent::Message(_) | RoomEvent::Left(_) | RoomEvent::Renamed { .. }, ..
-            } => xmpp.links_of_room(room).next(),
+            }
+            | Event::InRoom { room, .. } => xmpp.links_of_room(room).next(),
             _ => None,
         };
         let Some(link) = link else {

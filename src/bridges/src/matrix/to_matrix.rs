@@ -56,9 +56,13 @@ impl Service {
                 return self.on_rename(xmpp, link, old_nick, nick, author).await;
             }
             Event::Room { nick, event: RoomEvent::Left(author), .. } => return self.on_leave(link, nick, author).await,
+            Event::InRoom { occupants, .. } => return self.remove_absent_users(link, occupants).await,
             _ => return Ok(()),
         };
         let Some(origin) = xmpp.origin_of(event) else { return Ok(()) };
+        if post.is_archived && self.has_nothing_to_retract(xmpp, link, post).await? {
+            return Ok(());
+        }
         // A message without a nickname is from the room itself, and is sent by the bridge's own user.
         let user = if nick.is_empty() {
             self.user_id("bridge")
@@ -93,6 +97,18 @@ impl Service {
         // A message that came from Matrix has its event id as its own `id`.
         let from_matrix = xmpp.own_id_of(stanza_id);
         from_matrix.or_else(|| self.relations[link.link].lock().event_by_stanza_id.get(stanza_id).cloned())
+    }
+
+    /// Whether the post retracts a message that Matrix has never got, or has already removed.
+    async fn has_nothing_to_retract(
+        &self,
+        xmpp: &XmppHandle,
+        link: &LinkedRoom,
+        post: &Post,
+    ) -> Result<bool, ApiError> {
+        let Some(target) = &post.retracted_id else { return Ok(false) };
+        let Some(event) = self.event_of(xmpp, link, target) else { return Ok(true) };
+        Ok(self.locate(link, &event).await?.is_redacted)
     }
 
     /// Returns the event only if the current room still shows it. Clients hide an edit of any other event, and cannot

@@ -3,6 +3,8 @@
 //! A user id has a readable part from the occupant's first nickname, and ends with a hash that identifies the person.
 //! In a room without occupant ids, that hash can only be of the nickname.
 
+use std::collections::HashSet;
+
 use reqwest::Method;
 use serde_json::json;
 use vesta_common::text::truncated;
@@ -37,6 +39,13 @@ fn hash_of_person(link: &LinkedRoom, nick: &str, author: &Author) -> String {
     }
 }
 
+/// The hash in the id of one of the bridge's users. `None` for the bridge itself.
+fn hash_of_user(user: &str) -> Option<&str> {
+    let (localpart, _server) = user.split_once(':')?;
+    let (_, hash) = localpart.rsplit_once('_')?;
+    (hash.len() == HASH_DIGITS).then_some(hash)
+}
+
 impl Service {
     fn new_user_id(&self, nick: &str, hash: &str) -> String {
         let readable_part = escape(&truncated(nick, USER_ID_NICK_BYTES_MAX).to_lowercase());
@@ -56,7 +65,7 @@ impl Service {
         let mut state = self.state.lock();
         for member in members["chunk"].as_array().into_iter().flatten() {
             let Some(user) = member["state_key"].as_str().filter(|user| self.is_own_user(user)) else { continue };
-            let Some((_, hash)) = user.split_once(':').and_then(|(local, _)| local.rsplit_once('_')) else { continue };
+            let Some(hash) = hash_of_user(user) else { continue };
             let display_name = member["content"]["displayname"].as_str().unwrap_or_default().into();
             state.puppets.insert(hash.into(), Puppet { user: user.into(), display_name });
             state.user_is_joined.insert((link.id.clone(), user.into()), member["content"]["membership"] == "join");
@@ -128,11 +137,36 @@ impl Service {
         self.remove_user(link, &hash_of_person(link, nick, author)).await
     }
 
+    /// Removes the users of those who have left the XMPP room while the bridge was not in it.
+    pub(super) async fn remove_absent_users(
+        &self,
+        link: &LinkedRoom,
+        occupants: &[(String, Author)],
+    ) -> Result<(), ApiError> {
+        let mut present = HashSet::new();
+        for (nick, author) in occupants {
+            present.insert(hash_of_person(link, nick, author));
+            present.insert(hash_of_nick(link, nick));
+        }
+        let members = self.api.get(&["rooms", &link.id, "joined_members"]).await?;
+        for (user, _) in members["joined"].as_object().into_iter().flatten() {
+            if self.is_own_user(user) && hash_of_user(user).is_some_and(|hash| !present.contains(hash)) {
+                self.leave_room(link, user).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn leave_room(&self, link: &LinkedRoom, user: &str) -> Result<(), ApiError> {
+        self.api.call(Method::POST, &["rooms", &link.id, "leave"], Some(user), &json!({})).await?;
+        self.state.lock().user_is_joined.insert((link.id.clone(), user.into()), false);
+        Ok(())
+    }
+
     async fn remove_user(&self, link: &LinkedRoom, hash: &str) -> Result<(), ApiError> {
         let puppet = self.find_puppet(link, hash).await?;
         if let Some(Puppet { user, .. }) = puppet.filter(|it| self.is_joined(link, &it.user)) {
-            self.api.call(Method::POST, &["rooms", &link.id, "leave"], Some(&user), &json!({})).await?;
-            self.state.lock().user_is_joined.insert((link.id.clone(), user), false);
+            self.leave_room(link, &user).await?;
         }
         Ok(())
     }

@@ -37,6 +37,9 @@ impl Worker<'_> {
     pub(super) async fn run(self, events: &mut Events) {
         match self.with_retries(RETRIES_MAX, || Journal::load(self.service, self.link)).await {
             Ok(journal) => {
+                if let Some(since_ms) = journal.last_record_ms() {
+                    self.xmpp.request_retractions(&self.service.rooms[self.link], since_ms);
+                }
                 tokio::join!(self.deliver_all(events), journal.keep_saving(self.xmpp));
             }
             Err(error) => {

@@ -6,7 +6,7 @@
 //! - `packet`, `broker`, `filter`: encoding; the broker's limits and reason codes; topic filters
 //! - `subscriptions`, `leftovers`, `outbox`, `echoes`: the session: current and obsolete subscriptions, published
 //!   messages, and their echoes
-//! - `route`, `relay`: one route's conversions; the choice of routes
+//! - `route`, `relay`, `items`: one route's conversions; the choice of routes; the pubsub items of retained messages
 //!
 //! A *route* is one configured pair of MQTT topics and an XMPP target. The code that all bridges share calls it a
 //! *link*.
@@ -14,6 +14,7 @@
 mod broker;
 mod echoes;
 mod filter;
+mod items;
 mod leftovers;
 mod outbox;
 mod packet;
@@ -246,7 +247,7 @@ impl Mqtt {
                 }
                 // An XMPP action has finished, so an acknowledgement or a paused read may now proceed.
                 _ = finished.changed() => {}
-                Some(event) = events.recv(), if self.outbox.has_capacity() => self.relay.on_event(xmpp, &event, &mut self.outbox),
+                Some(event) = events.recv(), if self.outbox.has_capacity() => self.relay.on_event(xmpp, &event, &mut self.outbox).await,
                 () = tokio::time::sleep_until(next_ping), if session.limits.is_some() => {
                     last_ping = Instant::now();
                     self.outbox.write_ping(self.version, &mut session.output);

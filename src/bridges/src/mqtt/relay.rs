@@ -1,8 +1,11 @@
 //! Selects the routes for a message, in both directions.
 
-use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
+use std::collections::HashMap;
+
+use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 
 use super::filter::Filter;
+use super::items::Items;
 use super::outbox::Outbox;
 use super::packet::{Message, PAYLOAD_BYTES_MAX};
 use super::route::{self, Route, Target};
@@ -17,11 +20,13 @@ pub(super) struct Relay {
     pub(super) routes: Vec<Route>,
     /// The last payload of each status topic.
     presence_payloads: BoundedMap<String, Vec<u8>>,
+    /// The items of each pubsub node, by service and node.
+    items: HashMap<(Jid, String), Items>,
 }
 
 impl Relay {
     pub(super) fn new(routes: Vec<Route>) -> Self {
-        Self { routes, presence_payloads: BoundedMap::default() }
+        Self { routes, presence_payloads: BoundedMap::default(), items: HashMap::new() }
     }
 
     /// Converts one copy of a message. A recipient of several matching routes gets it through the most reliable one.
@@ -67,6 +72,16 @@ impl Relay {
             let preferred_routes = &matching[..rank];
             match route.to_xmpp(xmpp, message, preferred_routes) {
                 Ok(route_actions) => {
+                    if let Target::Node(service, node) = &route.target
+                        && !route_actions.is_empty()
+                    {
+                        let items = self.items.entry((service.clone(), node.clone())).or_default();
+                        // The broker repeats its retained messages on each connection.
+                        if message.retain && items.is_current(&message.topic, &message.payload) {
+                            continue;
+                        }
+                        items.on_message(&message.topic, &message.payload);
+                    }
                     for action in route_actions {
                         actions.push((link, action.with_origin(origin.clone()).with_retry(retry)));
                     }
@@ -80,14 +95,20 @@ impl Relay {
     /// Without the broker, no device can be reached. The next connection brings their retained states.
     pub(super) async fn mark_devices_offline(&mut self, xmpp: &XmppHandle) {
         xmpp.remove_remote_users();
+        let offline = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
         for topic in self.presence_payloads.take_all().into_keys() {
-            let Some(device) = xmpp.address_of(&topic) else { continue };
-            let offline = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(device);
-            for (link, route) in self.routes.iter().enumerate().filter(|(_, it)| it.subscribes_to(&topic)) {
-                let Target::Presence(accounts) = &route.target else { continue };
-                for account in accounts {
-                    xmpp.enqueue(link, Action::send(offline.clone().with_to(account.clone()))).await;
-                }
+            self.send_device_presence(xmpp, &topic, &offline).await;
+        }
+    }
+
+    /// Sends a device's presence to all accounts that watch it.
+    async fn send_device_presence(&self, xmpp: &XmppHandle, topic: &str, presence: &Envelope) {
+        let Some(device) = xmpp.address_of(topic) else { return };
+        for (link, route) in self.routes.iter().enumerate().filter(|(_, it)| it.subscribes_to(topic)) {
+            let Target::Presence(accounts) = &route.target else { continue };
+            for account in accounts {
+                let presence = presence.clone().with_from(device.clone()).with_to(account.clone());
+                xmpp.enqueue(link, Action::send(presence)).await;
             }
         }
     }
@@ -113,15 +134,44 @@ impl Relay {
         Message { bridged_by: may_return.then(|| xmpp.own_jid.domain().into()), ..message }
     }
 
-    /// Publishes an event from XMPP through the routes that take it, or reports why none does.
-    pub(super) fn on_event(&self, xmpp: &XmppHandle, event: &Event, outbox: &mut Outbox) {
-        if let Event::Presence { from, to, kind } = event {
-            return self.answer_presence(xmpp, from, to, *kind);
+    /// Handles an event from XMPP.
+    pub(super) async fn on_event(&mut self, xmpp: &XmppHandle, event: &Event, outbox: &mut Outbox) {
+        match event {
+            Event::Presence { from, to, kind } => self.answer_presence(xmpp, from, to, *kind),
+            // The server has withdrawn the devices' presence when the last connection ended.
+            Event::Connected => {
+                for (topic, status) in self.presence_payloads.iter() {
+                    self.send_device_presence(xmpp, topic, &route::presence_from_payload(status)).await;
+                }
+            }
+            _ => self.relay_to_broker(xmpp, event, outbox),
         }
+    }
+
+    /// Publishes an event through the routes that take it, or reports why none does.
+    fn relay_to_broker(&mut self, xmpp: &XmppHandle, event: &Event, outbox: &mut Outbox) {
         let Some(origin) = xmpp.origin_of(event) else { return };
         let mut messages =
             Vec::from_iter(self.routes.iter().enumerate().filter_map(|(link, it)| Some((link, it.to_mqtt(event)?))));
         match event {
+            Event::Item { service, node, id, payload: None } => {
+                let items = self.items.entry((service.clone(), node.clone())).or_default();
+                let Some(topic) = items.on_retraction(id) else { return };
+                let is_responsible = |route: &Route| route.publishes_item(event) && route.may_publish_to(&topic);
+                let Some(link) = self.routes.iter().position(is_responsible) else { return };
+                // An empty retained message deletes the topic's.
+                messages.push((link, Ok(Message { topic, retain: true, ..Message::default() })));
+            }
+            Event::Item { .. } if messages.is_empty() => {
+                let cause = "an item's topic is invalid, or is not below the route's `publish`";
+                xmpp.drop_message(&origin, DropReason::NoTarget, cause)
+            }
+            Event::Item { service, node, id, .. } => {
+                let items = self.items.entry((service.clone(), node.clone())).or_default();
+                for message in messages.iter().filter_map(|(_, message)| message.as_ref().ok()) {
+                    items.on_item(id, &message.topic, &message.payload);
+                }
+            }
             Event::Chat { .. } if messages.is_empty() => {
                 xmpp.drop_message(&origin, DropReason::NoTarget, "no route of this bridge lets the sender publish")
             }

@@ -74,6 +74,8 @@ pub(super) fn presence_from_payload(payload: &[u8]) -> Envelope {
     let kind = if is_offline { PresenceType::Unavailable } else { PresenceType::Available };
     let mut presence = Envelope::new(StanzaType::Presence(kind));
     presence.append(&Element::new(ns::CLIENT, "status").with_text(truncated(&status, STATUS_BYTES_MAX)));
+    // Vesta withdraws such a presence if the bridge crashes.
+    presence.append(&Element::new("urn:vesta:component", "transient"));
     presence
 }
 
@@ -156,6 +158,20 @@ impl Route {
 
     pub(super) fn subscribes_to(&self, topic: &str) -> bool {
         self.filter.as_ref().is_some_and(|filter| filter.matches(topic))
+    }
+
+    /// Whether `topic` is the one to which the route publishes, or is below it.
+    pub(super) fn may_publish_to(&self, topic: &str) -> bool {
+        let rest = self.topic.as_deref().and_then(|own| topic.strip_prefix(own));
+        is_valid_topic(topic) && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// Whether the event is an item of a node whose items this route publishes.
+    pub(super) fn publishes_item(&self, event: &Event) -> bool {
+        let (Target::Node(own_service, own_node), Event::Item { service, node, .. }) = (&self.target, event) else {
+            return false;
+        };
+        self.topic.is_some() && own_service == service && own_node == node
     }
 
     pub(super) fn to_link(&self) -> LinkConfig {
@@ -247,20 +263,15 @@ impl Route {
             (Target::Chat(accounts), Event::Chat { from, body, .. }) if accounts.contains(&from.to_bare()) => {
                 Some(Ok(Message { topic: topic.into(), payload: body.clone().into(), ..Message::default() }))
             }
-            (Target::Node(own_service, own_node), Event::Item { service, node, payload })
-                if (own_service, own_node) == (service, node) =>
-            {
-                // An item's `topic` attribute may select a subtopic of the route's topic.
-                let named = payload.attribute("topic").filter(|it| {
-                    payload.namespace() == NAMESPACE && is_valid_topic(it) && it.starts_with(&format!("{topic}/"))
-                });
-                let topic = named.unwrap_or(topic).to_owned();
-                Some(payload_of_item(payload).map(|payload| Message {
-                    topic,
-                    payload,
-                    retain: true,
-                    ..Message::default()
-                }))
+            (_, Event::Item { payload: Some(payload), .. }) if self.publishes_item(event) => {
+                let topic = match payload.attribute("topic") {
+                    Some(named) if payload.namespace() == NAMESPACE && self.may_publish_to(named) => named,
+                    // In another bridge's item, `topic` says where the message has come from.
+                    Some(_) if payload.namespace() == NAMESPACE && payload.attribute("by").is_none() => return None,
+                    _ => topic,
+                };
+                let to_message = |payload| Message { topic: topic.into(), payload, retain: true, ..Message::default() };
+                Some(payload_of_item(payload).map(to_message))
             }
             _ => None,
         }

@@ -2,6 +2,9 @@
 //!
 //! The bridge reads the room's archive before it rejoins. The history of the rejoin then covers the last moments, and
 //! is all that a room without an archive offers.
+//!
+//! From the time before its process started, the bridge relays only retractions. People could see that it had left, so
+//! what they wrote then was not meant for the other network.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
@@ -13,6 +16,7 @@ use vesta_xmpp::payload::rsm;
 use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::{BareJid, Element, IqType, ns};
 
+use super::rooms::Room;
 use super::{Post, XmppHandle, new_id};
 use crate::recent::BoundedMap;
 use crate::status::now_ms;
@@ -32,11 +36,21 @@ pub(super) struct Progress {
     hasher: RandomState,
     /// It is secret, because a room passes on some of its occupants' content under its own address.
     query_id: String,
+    /// The time from which retractions have yet to be read, and the id of that query.
+    retractions_since_ms: Option<u64>,
+    retractions_query_id: String,
 }
 
 impl Progress {
     pub(super) fn new() -> Self {
-        Self { since_ms: None, seen_messages: BoundedMap::default(), hasher: RandomState::new(), query_id: new_id() }
+        Self {
+            since_ms: None,
+            seen_messages: BoundedMap::default(),
+            hasher: RandomState::new(),
+            query_id: new_id(),
+            retractions_since_ms: None,
+            retractions_query_id: new_id(),
+        }
     }
 
     /// Records a message, and returns whether it is new.
@@ -54,7 +68,13 @@ impl Progress {
         // The rejoin brings the current subject.
         let is_subject =
             archived.child(ns::CLIENT, "subject").is_some() && archived.child(ns::CLIENT, "body").is_none();
-        if result.query_id.as_ref() != Some(&self.query_id) || is_subject {
+        let query_id = result.query_id.as_ref()?;
+        let is_wanted = if *query_id == self.retractions_query_id {
+            Post::parse(&archived, room).retracted_id.is_some()
+        } else {
+            *query_id == self.query_id && !is_subject
+        };
+        if !is_wanted {
             return None;
         }
         if StanzaId::from_stanza(&archived, room.as_str()).is_none() {
@@ -78,6 +98,33 @@ impl XmppHandle {
         let complete_until_ms = if outcome.is_ok() { started_ms.saturating_sub(OVERLAP_MS) } else { 0 };
         self.with_room(room, |it| it.progress.since_ms = Some(since_ms.max(complete_until_ms)))?;
         outcome
+    }
+
+    /// Has the bridge relay the room's retractions since this time, once it is in the room.
+    pub(crate) fn request_retractions(&self, address: &BareJid, since_ms: u64) {
+        if let Some(room) = self.state.lock().rooms.get_mut(address) {
+            room.progress.retractions_since_ms = Some(since_ms.saturating_sub(OVERLAP_MS));
+        }
+    }
+
+    /// Reads the requested retractions from the room's archive. After an outage, the next call tries again.
+    pub(super) async fn relay_missed_retractions(&self, room: &BareJid) {
+        if self.own_nick(room).is_none() {
+            return;
+        }
+        let take_request = |it: &mut Room| {
+            let since_ms = it.progress.retractions_since_ms.take()?;
+            Some((since_ms, it.progress.retractions_query_id.clone()))
+        };
+        let Ok(Some((since_ms, query_id))) = self.with_room(room, take_request) else { return };
+        let start = Some(DateTime::from_unix_ms(since_ms));
+        let query = Query { query_id: Some(query_id), start, ..Query::default() };
+        let Err(error) = self.read_archive(room, query).await else { return };
+        if self.own_nick(room).is_none() {
+            return self.request_retractions(room, since_ms);
+        }
+        let text = format!("retractions may be missing, because the room's archive cannot be read: {error}");
+        self.status.record_error(self.links_of_room(room).next(), &text);
     }
 
     /// Requests all pages. Their messages arrive at the handler of incoming messages.

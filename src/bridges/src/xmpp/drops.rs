@@ -65,10 +65,11 @@ impl XmppHandle {
                 Some(Origin::xmpp(self.links_of_room(room).next(), sender).incidental(!is_text))
             }
             Event::Chat { stanza, .. } => Some(Origin::xmpp(None, Sender::Stanza(stanza.clone()))),
-            Event::Item { service, node, .. } => {
-                Some(Origin::xmpp(self.links_of_node(service, node).next(), Sender::Nobody))
+            Event::Item { service, node, payload, .. } => {
+                let link = self.links_of_node(service, node).next();
+                Some(Origin::xmpp(link, Sender::Nobody).incidental(payload.is_none()))
             }
-            Event::Connected | Event::Presence { .. } | Event::Notice { .. } => None,
+            Event::Connected | Event::InRoom { .. } | Event::Presence { .. } | Event::Notice { .. } => None,
         }
     }
 

@@ -8,7 +8,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, ns}
 
 use super::occupants::item_of;
 use super::rooms::Room;
-use super::{Author, NAMESPACE, Post, State, XmppHandle};
+use super::{Author, NAMESPACE, Post, State, XmppHandle, subject};
 use crate::link::{Direction, DropReason, LinkId};
 use crate::names;
 use crate::status::{Part, now_ms};
@@ -19,6 +19,8 @@ const SELF_PRESENCE: &str = "110";
 const ROOM_CREATED: &str = "201";
 /// The status code of a change of nickname (XEP-0045).
 const NICK_CHANGED: &str = "303";
+/// The status code of a removal from a room that has become members-only (XEP-0045).
+const NOW_MEMBERS_ONLY: &str = "322";
 
 /// An event from XMPP, for the other network's side of the bridge.
 #[derive(Debug)]
@@ -27,12 +29,15 @@ pub(crate) enum Event {
     Connected,
     /// An event in a linked room. `nick` is empty if the room itself is the sender.
     Room { room: BareJid, nick: String, event: RoomEvent },
+    /// The bridge has joined a room, or may now be able to let remote users in. `occupants` are all others who are in
+    /// it, with their nicknames.
+    InRoom { room: BareJid, occupants: Vec<(String, Author)> },
     /// A message outside rooms. `to` is the recipient's name on the other network.
     Chat { from: Jid, to: String, body: String, stanza: Box<Envelope> },
     /// A subscription request or a presence probe. `to` is the recipient's name on the other network.
     Presence { from: BareJid, to: String, kind: PresenceType },
-    /// A pubsub item's payload.
-    Item { service: Jid, node: String, payload: Element },
+    /// A pubsub item. It has no payload if it is retracted.
+    Item { service: Jid, node: String, id: String, payload: Option<Element> },
     /// Tells a user of the other network that their message was dropped.
     Notice { link: Option<LinkId>, user: String, text: String },
 }
@@ -102,7 +107,10 @@ impl XmppHandle {
             }
             (_, Some(linked_room), _) => {
                 let (nick, archived) = linked_room.progress.read_result(&room, &stanza.to_element().ok()?)?;
-                let event = self.on_room_message(&mut state, &room, &nick, &archived)?;
+                let mut event = self.on_room_message(&mut state, &room, &nick, &archived)?;
+                if let RoomEvent::Message(post) = &mut event {
+                    post.is_archived = true;
+                }
                 self.emit_room_message(&mut state, Event::Room { room, nick, event });
                 return None;
             }
@@ -162,6 +170,7 @@ impl XmppHandle {
         {
             // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());
+            room.subject_set_ms = subject::time_of(message);
             let is_change = before.is_some_and(|it| it != subject);
             if !is_change || self.has_bridge_marker(message) || is_ignored {
                 return None;
@@ -248,12 +257,14 @@ impl XmppHandle {
             PresenceType::Available if has_status(SELF_PRESENCE) => {
                 if *to == self.own_jid {
                     room.is_moderator = item_of(&element).is_some_and(|it| it.attribute("role") == Some("moderator"));
+                    room.must_list_occupants = true;
                 }
                 room.complete_join(to, Ok((nick.into(), has_status(ROOM_CREATED))));
                 return None;
             }
             PresenceType::Unavailable if has_status(SELF_PRESENCE) => {
                 let was_in_room = room.bridged_occupants.remove(to).is_some();
+                room.must_list_occupants |= has_status(NOW_MEMBERS_ONLY);
                 if was_in_room && *to == self.own_jid {
                     room.occupants.clear();
                     for link in self.links_of_room(&from.to_bare()) {

@@ -51,6 +51,7 @@ pub(crate) use self::incoming::{Event, RoomEvent};
 pub(crate) use self::post::{Author, OOB_NAMESPACE, Post, REPLY_NAMESPACE};
 pub(crate) use self::queue::{Action, Retry, Ticket};
 pub(crate) use self::rooms::{RemoteUser, RoomConfig};
+pub(crate) use self::subject::Topic;
 use crate::link::{DropReason, LinkId};
 use crate::net::Endpoint;
 use crate::recent::BoundedMap;

@@ -81,13 +81,18 @@ impl XmppHandle {
             }
         }
         let Some(link) = self.links_of_node(service, node).next() else { return };
+        let emit = |item: &Element, payload: Option<&Element>| {
+            let id = item.attribute("id").unwrap_or_default().into();
+            self.emit(Event::Item { service: service.clone(), node: node.into(), id, payload: payload.cloned() });
+        };
+        for retraction in change.children().filter(|it| it.is(ns::PUBSUB_EVENT, "retract")) {
+            emit(retraction, None);
+        }
         for item in change.children().filter(|it| it.is(ns::PUBSUB_EVENT, "item")) {
             match item.children().next() {
                 // The bridge has published this item itself, so relaying it would cause a loop.
                 Some(payload) if payload.attribute("by") == Some(self.own_jid.domain()) => {}
-                Some(payload) => {
-                    self.emit(Event::Item { service: service.clone(), node: node.into(), payload: payload.clone() })
-                }
+                Some(payload) => emit(item, Some(payload)),
                 None => {
                     let cause = "a notification has no payload; set the node's deliver_payloads";
                     self.drop_message(&Origin::xmpp(Some(link), Sender::Nobody), DropReason::Malformed, cause);

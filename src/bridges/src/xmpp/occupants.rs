@@ -66,6 +66,12 @@ impl Occupants {
         Some(author)
     }
 
+    /// Each occupant's nickname and person.
+    pub(super) fn list(&self) -> Vec<(String, Author)> {
+        let identify = |occupant: &Occupant| self.identify(occupant.occupant_id.clone(), Some(occupant));
+        self.by_nick.iter().map(|(nick, occupant)| (nick.clone(), identify(occupant))).collect()
+    }
+
     pub(super) fn author_of(&self, nick: &str, message: &Element) -> Author {
         // A message from the history may be from an earlier holder of the nickname.
         let is_live = message.child(ns::DELAY, "delay").is_none();

@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 use vesta_client::Error;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaType, ns};
@@ -26,10 +25,6 @@ use crate::link::{Direction, DropReason, LinkId};
 use crate::status::Part;
 
 const BATCH_SIZE_MAX: usize = 512;
-/// A room's rate limit may refuse one message of a batch, and pass a later one. Smaller batches make that rare.
-const ROOM_BATCH_SIZE_MAX: usize = 64;
-/// For this long after a limit has refused an action, the actions are sent one at a time, which keeps their order.
-const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
 /// The total size of all links' batches. Each action may need one of the connection's 1,024 pending requests.
 const ACTIONS_IN_FLIGHT_MAX: usize = 900;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -52,11 +47,15 @@ struct Failures {
     of_link: u32,
     /// The `connection_generation` of each connection on which the current batch has got no complete answer.
     connections: HashSet<u64>,
-    /// When a limit has last refused an action.
-    throttled_at: Option<Instant>,
 }
 
 impl Failures {
+    /// Forgets the attempts at the actions that have just been confirmed or dropped.
+    fn start_batch(&mut self) {
+        self.of_batch = 0;
+        self.connections.clear();
+    }
+
     /// Records that the server has accepted a relayed message.
     fn reset_attempts(&mut self) {
         self.of_batch = 0;
@@ -73,6 +72,18 @@ pub(super) fn is_temporary(error: &Error) -> bool {
     }
 }
 
+/// How many actions can be sent without waiting for a confirmation. A room's rate limit may refuse an occupant's message
+/// and pass the next one, so each occupant has only one action in flight.
+fn count_until_sender_repeats(batch: &[Action]) -> usize {
+    let mut senders = HashSet::new();
+    let is_repeated = |action: &Action| match &action.kind {
+        ActionKind::RoomMessage(_, sender, _) => !senders.insert(sender.as_ref().map(|it| it.id.clone())),
+        ActionKind::Leave(_, id) => !senders.insert(Some(id.clone())),
+        ActionKind::Join(..) | ActionKind::Send(_) => false,
+    };
+    batch.iter().position(is_repeated).unwrap_or(batch.len())
+}
+
 /// The response that confirms that the XMPP server has processed a stanza from the bridge.
 enum Confirmation {
     NotNeeded,
@@ -86,8 +97,7 @@ impl XmppHandle {
         let mut batch = Vec::new();
         let mut failures = Failures::default();
         let room = link.and_then(|link| self.links[link].room.as_ref()).map(|it| &it.room);
-        let batch_size_max = if room.is_some() { ROOM_BATCH_SIZE_MAX } else { BATCH_SIZE_MAX };
-        let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, batch_size_max);
+        let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, BATCH_SIZE_MAX);
         loop {
             let mut count = 0;
             if actions.is_empty()
@@ -103,16 +113,15 @@ impl XmppHandle {
                 }
                 self.postpone_joins(&mut batch);
             }
-            failures = Failures { of_batch: 0, connections: HashSet::new(), ..failures };
             while !batch.is_empty() {
-                let is_throttled =
-                    room.is_some() && failures.throttled_at.is_some_and(|it| it.elapsed() < THROTTLE_PERIOD);
-                let mut rest = batch.split_off(if is_throttled { 1 } else { batch.len() });
-                let problem = self.try_send_batch(link, &mut batch, &mut failures).await;
-                batch.append(&mut rest);
+                let mut part = Vec::from_iter(batch.drain(..count_until_sender_repeats(&batch)));
+                let problem = self.try_send_batch(link, &mut part, &mut failures).await;
+                batch.splice(..0, part);
                 if problem.is_some() {
                     self.status.set_problem(link, Part::Queue(Direction::ToXmpp), problem);
                     tokio::time::sleep(RETRY_AFTER).await;
+                } else {
+                    failures.start_batch();
                 }
             }
             self.status.set_problem(link, Part::Queue(Direction::ToXmpp), None);
@@ -158,8 +167,6 @@ impl XmppHandle {
         let problem = self.apply_outcomes(link, batch, outcomes, failures)?;
         if !is_temporary(&problem) {
             failures.of_link += 1;
-        } else if matches!(problem, Error::Refused(_)) {
-            failures.throttled_at = Some(Instant::now());
         }
         Some(problem.to_string())
     }

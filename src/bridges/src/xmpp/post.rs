@@ -29,6 +29,8 @@ pub(crate) struct Post {
     /// The stanza id that the room assigned (XEP-0359), or `id` if there is none.
     pub(crate) stanza_id: String,
     pub(crate) author: Author,
+    /// Whether the message comes from the room's archive, so that it may have been relayed before.
+    pub(crate) is_archived: bool,
     /// The body without `quotation`.
     pub(crate) text: String,
     /// The part of a reply's body that repeats the original.
@@ -95,6 +97,7 @@ impl Post {
             id: id.into(),
             stanza_id: owned(stanza_id_element, "id").unwrap_or_else(|| id.into()),
             author: Author::default(),
+            is_archived: false,
             text: if text.is_empty() { file_url.clone().unwrap_or_default() } else { text },
             quotation,
             is_unstyled: message.child(STYLING_NAMESPACE, "unstyled").is_some(),

@@ -19,7 +19,7 @@ use super::membership::Affiliations;
 use super::messages::RecentMessages;
 use super::occupants::Occupants;
 use super::outbox::is_temporary;
-use super::{Action, Post, XmppHandle, new_id};
+use super::{Action, Event, Post, Topic, XmppHandle, new_id};
 use crate::link::LinkId;
 use crate::names;
 use crate::status::{Part, now_ms};
@@ -81,8 +81,12 @@ pub(super) struct Room {
     /// Whether the bridge's own occupant is a moderator.
     pub(super) is_moderator: bool,
     pub(super) subject: Option<String>,
+    /// When the subject was set, in milliseconds since 1970, if the room has said so.
+    pub(super) subject_set_ms: Option<u64>,
     /// The other network's topic, until the room's subject is known.
-    pub(super) wanted_subject: Option<String>,
+    pub(super) wanted_subject: Option<Topic>,
+    /// Whether an [`Event::InRoom`] is due.
+    pub(super) must_list_occupants: bool,
     pub(super) messages: RecentMessages,
     pub(super) loops: LoopDetector,
     pub(super) progress: Progress,
@@ -102,7 +106,9 @@ impl Room {
             affiliations: Default::default(),
             is_moderator: false,
             subject: Default::default(),
+            subject_set_ms: None,
             wanted_subject: None,
+            must_list_occupants: false,
             messages: Default::default(),
             loops: Default::default(),
             progress: Progress::new(),
@@ -242,11 +248,23 @@ impl XmppHandle {
                 }
             }
             self.send_wanted_subject(room);
+            self.relay_missed_retractions(room).await;
+            self.list_occupants_if_due(room);
             if let Err(error) = self.revoke_leftover_memberships(room).await {
                 tracing::debug!(%room, %error, "cannot check the room's members");
             }
             // Check again when the connection changes, or after the interval.
             let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
+        }
+    }
+
+    fn list_occupants_if_due(&self, address: &BareJid) {
+        let mut state = self.state.lock();
+        let Some(room) = state.rooms.get_mut(address) else { return };
+        let is_in_room = room.bridged_occupants.contains_key(&self.own_jid);
+        // Until it is known whether the room has occupant ids, its occupants cannot be identified.
+        if is_in_room && room.occupants.has_ids.is_some() && std::mem::take(&mut room.must_list_occupants) {
+            self.emit(Event::InRoom { room: address.clone(), occupants: room.occupants.list() });
         }
     }
 

@@ -2,16 +2,18 @@
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use vesta_tests::deployment::{DOMAIN, free_address};
+use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
+use vesta_tests::process::Process;
 use vesta_tests::{http, with_timeout};
 
 use super::irc::{connect_irc_user, stock_ngircd_config};
 use super::{
     ROOM, groupchat_text, launch_system_program, start_bridge, start_server_as_in_manual,
-    start_server_with_bridge_config, wait_for_row, wait_until_connected, world_writable_directory,
+    start_server_with_bridge_config, start_server_with_limits, wait_for_row, wait_until_connected,
+    world_writable_directory,
 };
-use crate::federation::user::to_xml;
-use crate::fixtures::write_file;
+use crate::federation::user::{User, to_xml};
+use crate::fixtures::{run_ctl, write_file};
 use crate::plugins::online_users;
 
 #[tokio::test]
@@ -113,4 +115,73 @@ async fn announced_case_mapping_and_lengths_are_obeyed_and_notices_are_limited()
     romeo.expect_stanza(&["last<"]).await;
     let notices = romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("was not relayed")).count();
     assert!((4..10).contains(&notices), "{notices}");
+}
+
+/// Starts a bridge to a scripted IRC server, and Romeo in the room. The bridge has sent its JOIN.
+async fn start_with_scripted_server(limits: &str) -> (SingleServer, Process, User, TcpListener, BufReader<TcpStream>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let keys = format!("url = 'irc://{address}'\nburst = 100\nlinks = [{{ room = '{ROOM}', channel = '#a' }}]");
+    let (single, file) = start_server_with_limits("irc", &keys, limits).await;
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    let bridge = start_bridge("irc", &file);
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/irc'")]).await;
+    let server = accept_login(&listener).await;
+    (single, bridge, romeo, listener, server)
+}
+
+async fn accept_login(listener: &TcpListener) -> BufReader<TcpStream> {
+    let mut server = BufReader::new(with_timeout("the bridge", listener.accept()).await.expect("a connection").0);
+    answer(&mut server, "USER", "001 xmpp :Hi\r\n").await;
+    answer(&mut server, "JOIN", ":xmpp!u@h JOIN #a\r\n").await;
+    server
+}
+
+#[tokio::test]
+async fn message_overtakes_the_joins_of_a_large_channel() {
+    let (_single, _bridge, mut romeo, _listener, mut server) = start_with_scripted_server("{}").await;
+    let names = String::from_iter((0..200).map(|number| format!("353 xmpp = #a :user{number}\r\n")));
+    server.write_all(format!("{names}:user199!u@h PRIVMSG #a :early\r\n").as_bytes()).await.unwrap();
+    romeo.expect_stanza(&[">early<"]).await;
+    let joins = romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("|irc'")).count();
+    assert!(joins < 100, "{joins}");
+    romeo.expect_stanza(&["<presence", "/user198|irc'"]).await;
+}
+
+#[tokio::test]
+async fn rate_limit_of_the_room_keeps_a_senders_order() {
+    let limits = "{ messages_per_minute = 120 }";
+    let (_single, _bridge, mut romeo, _listener, mut server) = start_with_scripted_server(limits).await;
+    // A long message counts as three, so the limit can refuse it and pass the short one after it.
+    let padding = "x".repeat(8_300);
+    let text = |number| format!("{number}. line {}", if number % 2 == 0 { &padding } else { "" });
+    let lines = String::from_iter((0..66).map(|number| format!(":Ann!u@h PRIVMSG #a :{}\r\n", text(number))));
+    server.write_all(format!(":Ann!u@h JOIN #a\r\n{lines}:Ann!u@h PART #a\r\n").as_bytes()).await.unwrap();
+    for number in 0..66 {
+        let message = to_xml(&romeo.expect_stanza(&[". line"]).await);
+        assert!(message.contains(&format!(">{number}. ")), "message {number} is out of order");
+    }
+    romeo.expect_stanza(&["/Ann|irc'", "type='unavailable'"]).await;
+}
+
+#[tokio::test]
+async fn ban_follows_an_irc_user_to_other_nicknames_and_spares_others() {
+    let (single, _bridge, mut romeo, listener, mut server) = start_with_scripted_server("{}").await;
+    server.write_all(b"353 xmpp = #a :Bob Ann\r\n:Ann!web@host PRIVMSG #a :first\r\n").await.unwrap();
+    romeo.expect_stanza(&["<presence", "/Bob|irc'"]).await;
+    run_ctl(&single.endpoints, &format!("room affiliation {ROOM} bob@irc.{DOMAIN} outcast")).await;
+    server.write_all(b":Bob!web@host PRIVMSG #a :spam\r\n").await.unwrap();
+    // Ann has the same mask.
+    let reconnection = ":Bob!web@host QUIT\r\n:Rob!web@host JOIN #a\r\n:Rob!web@host PRIVMSG #a :spam\r\n";
+    answer(&mut server, "NOTICE Bob", reconnection).await;
+    answer(&mut server, "NOTICE Rob", ":Ann!web@host PRIVMSG #a :second\r\n").await;
+    romeo.expect_stanza(&["/Ann|irc'", ">second<"]).await;
+
+    drop(server);
+    let mut server = accept_login(&listener).await;
+    server.write_all(b"353 xmpp = #a :Rob Ann\r\n:Rob!web@host PRIVMSG #a :spam\r\n").await.unwrap();
+    answer(&mut server, "NOTICE Rob", ":Ann!web@host PRIVMSG #a :third\r\n").await;
+    romeo.expect_stanza(&["/Ann|irc'", ">third<"]).await;
+    assert!(romeo.unmatched_stanzas.iter().all(|it| !to_xml(it).contains("spam")));
 }

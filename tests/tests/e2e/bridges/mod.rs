@@ -86,10 +86,15 @@ async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]
 /// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML
 /// for the bridge's table. Returns the server and the file's path.
 async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (SingleServer, String) {
+    start_server_with_limits(protocol, keys, "{ messages_per_minute = 30000 }").await
+}
+
+/// Like [`start_server_with_bridge_config`], with these limits for rooms.
+async fn start_server_with_limits(protocol: &str, keys: &str, limits: &str) -> (SingleServer, String) {
     let listen = free_address(None);
     let domain = format!("{protocol}.{DOMAIN}");
     let options = format!(
-        "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
+        "modules.muc.limits = {limits}\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
     );
     let single = start_server(&options).await;
     run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;

@@ -10,7 +10,7 @@ use vesta_tests::process::{Process, run_program, system_program};
 
 use super::{
     ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
-    wait_until_connected, world_writable_directory,
+    wait_for_row, wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
 use crate::fixtures::{account_jid, run_ctl, start_program, write_file};
@@ -164,6 +164,65 @@ async fn check_topic_mapping(version: &str) {
     );
     bridge.kill().await;
     watcher.wait_for_log("bridge offline").await;
+}
+
+#[tokio::test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
+async fn retained_messages_and_items_stay_equal() {
+    let mut broker = Broker::start("").await;
+    let routes = format!("routes = [{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB_SERVICE}/home' }}]");
+    let (single, file) = start_server_with_bridge_config("mqtt", &format!("{}{routes}", broker.tls_settings)).await;
+    let access = &single.endpoints;
+    create_node(access).await;
+    let [mut romeo] = online_users(access, ["romeo"]).await;
+    run_ctl(access, &format!("pubsub affiliation {PUBSUB_SERVICE} home {} owner", romeo.bare_jid)).await;
+    let to_service = format!("type='set' to='{PUBSUB_SERVICE}'");
+    romeo.send_iq(&to_service, &pubsub_xml(&format!("<subscribe node='home' jid='{}'/>", romeo.full_jid))).await;
+    let _bridge = start_bridge("mqtt", &file);
+    wait_until_connected(access).await;
+
+    for topic in ["home/hall", "home/cellar"] {
+        broker.publish("", &format!("-r -t {topic} -m 19")).await;
+        romeo.expect_stanza(&[&format!("<item id='{topic}'")]).await;
+    }
+    // The notification of the bridge's own retraction must not delete the next value.
+    broker.publish(r"printf '\n20\n' |", "-r -l -t home/cellar").await;
+    romeo.expect_stanza(&["<item id='home/cellar'", ">20<"]).await;
+    let publish = |id: &str, topic: &str| {
+        let message = format!("<message xmlns='urn:vesta:mqtt' topic='{topic}'>{id}</message>");
+        pubsub_xml(&format!("<publish node='home'><item id='{id}'>{message}</item></publish>"))
+    };
+    let retract = |id: &str| pubsub_xml(&format!("<retract node='home' notify='true'><item id='{id}'/></retract>"));
+    let mut watcher = broker.subscribe("watcher", "-t home/last").await;
+    for request in [
+        publish("outside", "garage/door"),
+        publish("invalid", "home/#"),
+        publish("lamp", "home/lamp"),
+        publish("old", "home/fan"),
+        publish("new", "home/fan"),
+        retract("lamp"),
+        retract("old"),
+        retract("home/hall"),
+        publish("last", "home/last"),
+    ] {
+        romeo.send_iq(&to_service, &request).await;
+    }
+    watcher.wait_for_log("home/last last").await;
+    wait_for_row(access, "drops", &[("reason", "no_target"), ("dropped", "2")]).await;
+    let mut late = broker.subscribe("late", "-t #").await;
+    broker.publish("", "-t end -m here").await;
+    late.wait_for_log("end here").await;
+    let log = late.read_log();
+    let retained = BTreeSet::from_iter(log.lines().filter(|line| line.starts_with("home")));
+    assert_eq!(retained, BTreeSet::from(["home/cellar 20", "home/fan new", "home/last last"]));
+
+    broker.stop().await;
+    wait_for_row(access, "list", &[("status", "failing")]).await;
+    broker.start_process().await;
+    wait_until_connected(access).await;
+    broker.publish("", "-t home/end -m here").await;
+    romeo.expect_stanza(&["<item id='home/end'"]).await;
+    assert!(romeo.unmatched_stanzas.iter().all(|it| !to_xml(it).contains(">20<")));
 }
 
 #[tokio::test]

@@ -66,10 +66,11 @@ impl<N: Network> Community<N> {
     pub async fn start_bridge(&mut self) {
         self.romeo.unmatched_stanzas.clear();
         self.bridge = start_bridge(N::PROTOCOL, &self.bridge_file);
-        self.romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/{}'", N::PROTOCOL)]).await;
+        // The stopped bridge's departures may still arrive, and lack the marker.
+        self.romeo.expect_stanza(&["<presence", "<bridged", &format!("from='{ROOM}/{}'", N::PROTOCOL)]).await;
         // IRC users join with the bridge, and keep no messages for it.
         if N::PROTOCOL == "irc" {
-            self.romeo.expect_stanza(&["<presence", "/Ann|irc'"]).await;
+            self.romeo.expect_stanza(&["<presence", "<bridged", "/Ann|irc'"]).await;
         }
         self.say_remotely("Ann", "after the restart").await;
         wait_until_connected(&self.cluster.endpoints).await;

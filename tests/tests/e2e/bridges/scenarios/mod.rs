@@ -31,6 +31,12 @@ async fn affiliation_list(owner: &mut User, affiliation: &str) -> String {
     owner.send_iq(&format!("type='get' to='{ROOM}'"), &query).await
 }
 
+async fn set_role(owner: &mut User, nick: &str, role: &str) {
+    let query =
+        format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='{nick}' role='{role}'/></query>");
+    owner.send_iq(&format!("type='set' to='{ROOM}'"), &query).await;
+}
+
 async fn fallbacks_are_not_relayed(community: &mut Community<impl Network>) {
     let target = community.say_remotely("Ann", "Is it open?").await;
     community.romeo.send(groupchat_xml("reply", &reply_xml(&target, &"> quoted 🚪\n".repeat(40), "Close it")));
@@ -90,6 +96,19 @@ async fn second_bridge_does_not_loop(community: &mut Community<impl Network>) {
     panic!("the loop goes on after {count} copies");
 }
 
+async fn moderator_gives_a_remote_user_a_voice<N: Network>(community: &mut Community<N>) {
+    community.say_remotely("Bob", "before the silence").await;
+    run_ctl(&community.cluster.endpoints, &format!("room configure {ROOM} moderatedroom=1")).await;
+    let bob = format!("Bob|{}", N::PROTOCOL);
+    set_role(&mut community.romeo, &bob, "visitor").await;
+    community.network.say("Bob", "without a voice").await;
+    wait_for_row(&community.cluster.endpoints, "drops", &[("reason", "refused")]).await;
+    set_role(&mut community.romeo, &bob, "participant").await;
+    community.say_remotely("Bob", "with a voice").await;
+    assert_eq!(count_in_room(&community.romeo, "without a voice"), 0);
+    run_ctl(&community.cluster.endpoints, &format!("room configure {ROOM} moderatedroom=0")).await;
+}
+
 async fn owner_can_allow_a_members_only_room<N: Network>(community: &mut Community<N>) {
     let access = &community.cluster.endpoints;
     run_ctl(access, &format!("room configure {ROOM} membersonly=1")).await;
@@ -97,6 +116,10 @@ async fn owner_can_allow_a_members_only_room<N: Network>(community: &mut Communi
     community.romeo.unmatched_stanzas.clear();
     community.make_bridge_an_admin().await;
     community.romeo.expect_stanza(&["<presence", "affiliation='admin'"]).await;
+    // Only IRC users are in the room before they write.
+    if N::PROTOCOL == "irc" {
+        community.romeo.expect_stanza(&["<presence", "/Bob|irc'", "role='participant'"]).await;
+    }
     community.say_remotely("Bob", "in private").await;
     community.say_in_room("welcome").await;
 
@@ -110,7 +133,7 @@ async fn owner_can_allow_a_members_only_room<N: Network>(community: &mut Communi
     let access = &community.cluster.endpoints;
     run_ctl(access, &format!("room affiliation {ROOM} {bob}@{}.vesta.example outcast", N::PROTOCOL)).await;
     community.network.say("Bob", "banished").await;
-    wait_for_row(&community.cluster.endpoints, "drops", &[("reason", "refused")]).await;
+    wait_for_row(&community.cluster.endpoints, "drops", &[("reason", "refused"), ("dropped", "2")]).await;
     community.network.rename("Bob", "Rob").await;
     community.network.say("Bob", "banished again").await;
     if N::PROTOCOL != "mqtt" {
@@ -171,6 +194,7 @@ async fn run_scenarios<N: Network>(network: N) {
     if N::PROTOCOL != "matrix" {
         Box::pin(second_bridge_does_not_loop(community)).await;
     }
+    Box::pin(moderator_gives_a_remote_user_a_voice(community)).await;
     Box::pin(owner_can_allow_a_members_only_room(community)).await;
     Box::pin(stopped_bridge_leaves_no_occupants_or_members(community)).await;
     Box::pin(messages_pass_once_while_nodes_restart(community)).await;

@@ -69,6 +69,22 @@ async fn irc_bridge_reads_the_topic_regains_its_nickname_and_puts_messages_first
     community.network.wait_for("verse 1").await;
     community.bridge.terminate().await;
     community.romeo.expect_stanza(&["was not relayed", "stopping"]).await;
+
+    // The newer of topic and subject wins.
+    let subject = |text: &str| groupchat_xml("subject", &format!("<subject>{text}</subject>"));
+    community.romeo.send(subject("Set meanwhile"));
+    community.romeo.expect_stanza(&["<subject>Set meanwhile<"]).await;
+    community.start_bridge().await;
+    let mut guest = community.join("late", "Late").await;
+    guest.expect_stanza(&["<subject>Set meanwhile<"]).await;
+    community.bridge.terminate().await;
+    // IRC's times are in seconds.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    community.network.people["Ann"].send("TOPIC #cell :Set last");
+    community.network.wait_for("Set last").await;
+    community.start_bridge().await;
+    guest.expect_stanza(&["<subject>Set last<"]).await;
+    assert_eq!(count_in_room(&guest, "Herbs"), 0);
 }
 
 #[tokio::test]
@@ -90,8 +106,19 @@ async fn mqtt_devices_are_offline_without_their_broker_and_commands_have_no_fall
     community.romeo.expect_stanza(&["Ann|mqtt", "type='unavailable'"]).await;
     community.network.broker.start_process().await;
     community.romeo.expect_stanza(&[door, "<status>online<"]).await;
-    community.bridge.terminate().await;
+    community.bridge.kill().await;
     community.romeo.expect_stanza(&[door, "type='unavailable'"]).await;
+    community.start_bridge().await;
+    community.romeo.expect_stanza(&[door, "<status>online<"]).await;
+
+    // The stream ends, and the bridge lives on.
+    let mut phone = User::new_online(community.cluster.endpoints.client_config(&community.romeo.bare_jid, 1)).await;
+    community.cluster.managers[0].process.terminate().await;
+    phone.expect_stanza(&[door, "type='unavailable'"]).await;
+    community.cluster.managers[0].restart();
+    phone.expect_stanza(&[door, "<status>online<"]).await;
+    community.bridge.terminate().await;
+    phone.expect_stanza(&[door, "type='unavailable'"]).await;
 }
 
 #[tokio::test]
@@ -253,6 +280,37 @@ async fn relations_outlast_a_restart(community: &mut Community<Matrix>) {
     assert_eq!(count_in_room(&community.romeo, "was not relayed"), 0);
 }
 
+async fn changes_during_a_stop_reach_matrix(community: &mut Community<Matrix>) {
+    let mut guest = community.join("mercutio", "Mercutio").await;
+    guest.send(groupchat_text("spam by night"));
+    let spam = stanza_id(&guest.expect_stanza(&[">spam by night<"]).await);
+    let original = community.network.people["Ann"].wait_for_event(&["spam by night"]).await;
+    let regretted = community.say_in_room("said in haste").await;
+    community.say_in_room("still true").await;
+    // The bridge stores its records four times a second.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    community.bridge.terminate().await;
+
+    community.romeo.send(groupchat_text("while the bridge is away"));
+    community.romeo.send(retraction_xml(&regretted));
+    community.romeo.send_iq(&format!("type='set' to='{ROOM}'"), &moderation_xml(&spam)).await;
+    guest.send(format!("<presence to='{ROOM}/Mercutio' type='unavailable'/>"));
+    guest.expect_stanza(&["type='unavailable'", "code='110'"]).await;
+    community.start_bridge().await;
+    wait_until_gone(community, "spam by night").await;
+    wait_until_gone(community, "said in haste").await;
+    let user = original["sender"].as_str().unwrap();
+    community.network.people["Ann"].wait_for_event(&["\"membership\":\"leave\"", user]).await;
+
+    community.say_in_room("after the stop").await;
+    let transcript = community.network.transcript().await;
+    assert!(transcript.matches("still true").count() == 1 && !transcript.contains("is away"), "{transcript}");
+    let events = community.network.people["Ann"].events().await;
+    let is_romeo = |event: &&Value| event["state_key"].as_str().is_some_and(|user| user.contains("romeo"));
+    assert!(events.iter().filter(is_romeo).all(|event| event["content"]["membership"] != "leave"));
+    assert_eq!(count_in_room(&community.romeo, "was not relayed"), 0);
+}
+
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Synapse: tests/run --full bridges"]
 async fn matrix_bridge_keeps_authors_moderation_formatting_and_relations() {
@@ -262,5 +320,6 @@ async fn matrix_bridge_keeps_authors_moderation_formatting_and_relations() {
     Box::pin(removal_covers_every_version(community)).await;
     Box::pin(formatting_and_files_keep_their_form(community)).await;
     Box::pin(relations_outlast_a_restart(community)).await;
+    Box::pin(changes_during_a_stop_reach_matrix(community)).await;
     Box::pin(earlier_messages_can_be_changed_after_an_upgrade(community)).await;
 }
