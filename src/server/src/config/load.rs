@@ -11,7 +11,7 @@ use super::Settings;
 use super::document::SchemaNode;
 use super::normalize::normalize;
 use super::runtime::{ExplicitKeys, root_schema};
-use super::{renamed, variables};
+use super::{renamed, syntax, variables};
 
 /// An error in loading or validating the configuration.
 #[derive(Debug, thiserror::Error)]
@@ -111,9 +111,8 @@ pub fn load(
 ) -> Result<Settings, ConfigError> {
     let table = match file {
         Some(path) => {
-            let text =
-                std::fs::read_to_string(path).map_err(|reason| ConfigError::File { path: path.into(), reason })?;
-            text.parse::<toml::Table>().map_err(|error| syntax_error(path, &text, &error))?
+            let content = std::fs::read(path).map_err(|reason| ConfigError::File { path: path.into(), reason })?;
+            syntax::parse(path, &content)?
         }
         None => toml::Table::new(),
     };
@@ -138,35 +137,13 @@ pub(super) fn load_table(
     normalize(&mut table, root);
     let settings: Settings = toml::Value::Table(table.clone()).try_into().map_err(|error: toml::de::Error| {
         let origin = if file_only.is_ok() { "the environment".into() } else { origin.clone() };
-        ConfigError::Value { origin, reason: error.to_string() }
+        let reason = match syntax::describe_lookalike(error.message()) {
+            Some(lookalike) => format!("{}; the value has {lookalike}", error.to_string().trim_end()),
+            None => error.to_string(),
+        };
+        ConfigError::Value { origin, reason }
     })?;
     validate(Settings { explicit: ExplicitKeys(table), ..settings })
-}
-
-fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
-    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-    let line = 1 + before.matches('\n').count();
-    let lookalike = text.lines().nth(line - 1).and_then(find_lookalike);
-    let reason = match lookalike {
-        Some(lookalike) => format!("{}; the line has {lookalike}", error.message()),
-        None => error.message().to_owned(),
-    };
-    ConfigError::Syntax { path: path.into(), line, reason }
-}
-
-/// Names the first character that looks like TOML's syntax but is not, as in text from a web page or a word processor.
-fn find_lookalike(line: &str) -> Option<String> {
-    line.chars().find_map(|character| {
-        let (name, remedy) = match character {
-            '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' | '\u{ad}' => ("an invisible character", "delete it"),
-            '‘' | '’' | '“' | '”' | '„' => ("a typographic quote", "use a straight one"),
-            _ if character.is_whitespace() && !character.is_ascii() => {
-                ("a no-break or other special space", "use a plain space")
-            }
-            _ => return None,
-        };
-        Some(format!("{name} (U+{:04X}), so {remedy}", u32::from(character)))
-    })
 }
 
 /// Finds the first key that the schema does not know.
@@ -627,15 +604,9 @@ mod tests {
     }
 
     #[test]
-    fn syntax_error_names_a_character_that_only_looks_right() {
-        for (text, code) in [
-            ("a =\u{a0}1", "U+00A0"),
-            ("a = 1\n\u{202f}b = 1", "U+202F"),
-            ("a = “b”", "U+201C"),
-            ("a\u{200b} = 1", "U+200B"),
-        ] {
-            let error = syntax_error(Path::new("vesta.toml"), text, &text.parse::<toml::Table>().unwrap_err());
-            assert!(error.to_string().contains(code), "{error}");
-        }
+    fn unknown_choice_names_an_invisible_character() {
+        let table = "telemetry.format = 'json\u{200b}'".parse().unwrap();
+        let error = load_table(table, "vesta.toml".into(), []).unwrap_err();
+        assert!(error.to_string().contains("U+200B"), "{error}");
     }
 }

@@ -36,6 +36,7 @@ pub mod renamed;
 pub mod runtime;
 pub mod secrets;
 pub mod settings;
+mod syntax;
 mod variables;
 pub mod web;
 
