@@ -46,6 +46,10 @@ pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
             filter = filter.add_directive(format!("{library}=warn").parse()?);
         }
     }
+    // At each start, this module warns that the block cache is small. It is small on purpose, and no key changes it.
+    if filter.max_level_hint().is_none_or(|level| level >= LevelFilter::WARN) && !directives.contains("lsm_tree") {
+        filter = filter.add_directive("lsm_tree::tree=error".parse()?);
+    }
     Ok(filter)
 }
 
