@@ -90,6 +90,21 @@ def test_find_a_user_a_room_and_a_group(console):
         expect(console.main.get_by_role("heading", level=1)).to_contain_text(name)
 
 
+def test_welcome_message_of_the_only_domain_is_shown_and_changed(server, new_page):
+    server.add_user("admin@localhost")
+    server.ctl("role", "grant", "admin@localhost", "administrator")
+    server.ctl("message", "welcome", "localhost", "--body", "Welcome!\nMind the <b>step</b>.")
+    console = Console(server, new_page())
+    console.go("Settings", "Messages")
+    welcome = setting(console, "Welcome message")
+    assert welcome.locator(".value").inner_text() == "Welcome!\nMind the <b>step</b>."
+    expect(welcome.get_by_role("textbox")).to_have_count(0)
+    console.follow(welcome.get_by_role("link", name="Edit"))
+    console.submit({"Welcome message": "Come in."}, SAVED)
+    assert "announcements.welcome\tCome in.\t" in server.ctl("setting", "list", "--domain", "localhost")
+    assert console.problems == []
+
+
 @pytest.mark.extended
 def test_administrator_of_one_domain_sets_its_message_of_the_day(company, new_page):
     company.add_user("boss@branch.localhost")
