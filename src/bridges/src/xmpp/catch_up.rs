@@ -114,6 +114,8 @@ impl XmppHandle {
         }
         let take_request = |it: &mut Room| {
             let since_ms = it.progress.retractions_since_ms.take()?;
+            // A retraction may bring its author back on the other network, although the author has since left.
+            it.must_list_occupants = true;
             Some((since_ms, it.progress.retractions_query_id.clone()))
         };
         let Ok(Some((since_ms, query_id))) = self.with_room(room, take_request) else { return };
