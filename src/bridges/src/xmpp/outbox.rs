@@ -72,8 +72,8 @@ pub(super) fn is_temporary(error: &Error) -> bool {
     }
 }
 
-/// How many actions can be sent without waiting for a confirmation. A room's rate limit may refuse an occupant's message
-/// and pass the next one, so each occupant has only one action in flight.
+/// How many actions can be sent without waiting for a confirmation. A room's rate limit may refuse an occupant's
+/// message and pass the next one, so each occupant has only one action in flight.
 fn count_until_sender_repeats(batch: &[Action]) -> usize {
     let mut senders = HashSet::new();
     let is_repeated = |action: &Action| match &action.kind {

@@ -202,7 +202,7 @@ impl RateLimiter {
         // Cap the extra charge at half a minute's quota, so that the message itself still fits into the bucket.
         let count = size_units.min(u64::from(per_minute) / 2);
         let bucket = &mut self.account_buckets(account).messages;
-        // Charge nothing unless the message itself fits too, or each retry would use up what has drained since the last.
+        // Charge nothing unless the message itself fits too, or each retry would use up the new quota.
         let mut trial = *bucket;
         trial.take_many(count + 1, per_minute, now)?;
         bucket.take_many(count, per_minute, now)?;
