@@ -14,6 +14,8 @@ pub(super) struct Line {
     pub(super) nick: String,
     /// The sender's `user@host`, or empty if the line has none.
     pub(super) mask: String,
+    /// The sender's services account, from IRCv3's `account` tag.
+    pub(super) account: Option<String>,
     pub(super) command: String,
     pub(super) parameters: Vec<String>,
 }
@@ -32,7 +34,7 @@ impl Line {
             rest = after.trim_start_matches(' ');
             Some(word)
         };
-        let _tags = take_prefixed_word('@');
+        let tags = take_prefixed_word('@').unwrap_or_default();
         let source = take_prefixed_word(':').unwrap_or_default();
         let (middle, trailing) = match rest.split_once(" :") {
             Some((middle, trailing)) => (middle, Some(trailing)),
@@ -44,6 +46,7 @@ impl Line {
         Self {
             nick: decode_word(nick),
             mask: source.split_once('!').map(|(_, mask)| decode_word(mask)).unwrap_or_default(),
+            account: tags.split(';').find_map(|tag| tag.strip_prefix("account=")).map(decode_word),
             command: words.next().unwrap_or_default().to_ascii_uppercase(),
             parameters: words.collect(),
         }
@@ -113,11 +116,12 @@ mod tests {
     #[test]
     fn lines_are_read_with_tags_and_each_word_in_its_own_encoding() {
         let parse = |bytes| Line::parse(bytes, crate::irc::text::decode);
-        let line = parse(b"@time=1 :Ann!a@h.example privmsg  #\xc3\xa0 :caf\xe9 :) \r\n");
+        let line = parse(b"@time=1;+account=x;account=annie :Ann!a@h.example privmsg  #\xc3\xa0 :caf\xe9 :) \r\n");
         assert_eq!(
             (&*line.nick, &*line.command, line.parameter(0), line.parameter(1)),
             ("Ann", "PRIVMSG", "#à", "café :) ")
         );
+        assert_eq!(line.account.as_deref(), Some("annie"));
         assert_eq!(parse(b":irc.example 001 x").nick, "");
         assert_eq!(parse(b""), Line::default());
     }

@@ -2,12 +2,14 @@
 //! occupant of the XMPP room.
 //!
 //! `line` parses lines and `text` their text, `login` registers, and `features` holds the server's limits. `relay` maps
-//! each `channel` to its room, `masks` recognizes banned users, `announcements` sums up the room's joins, and `outbox`
-//! tracks the messages for IRC. This file does the I/O and obeys the server's flood limit.
+//! each `channel` to its room, `holders` tells the users of one nickname apart, `masks` recognizes banned users,
+//! `announcements` sums up the room's joins, and `outbox` tracks the messages for IRC. This file does the I/O and obeys
+//! the server's flood limit.
 
 mod announcements;
 mod channel;
 mod features;
+mod holders;
 mod line;
 mod login;
 mod masks;

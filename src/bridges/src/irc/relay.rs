@@ -10,6 +10,7 @@ use vesta_xmpp::{Element, MessageType, ns};
 use super::Config;
 use super::channel::{Channel, Membership};
 use super::features::Features;
+use super::holders::Holders;
 use super::line::{LINES_PER_MESSAGE_MAX, Line, is_middle_parameter, split_into_lines, strip_control_characters};
 use super::outbox::{Message, Outbox};
 use super::text::to_styled_text;
@@ -38,6 +39,7 @@ pub(super) struct Relay {
     announces_joins: bool,
     ignored_nicks: Vec<String>,
     features: Features,
+    holders: Holders,
     configured_nick: String,
     /// The bridge's current nickname.
     nick: String,
@@ -67,6 +69,7 @@ impl Relay {
             announces_joins: config.announce_joins,
             ignored_nicks: config.ignore.clone(),
             features: Default::default(),
+            holders: Default::default(),
             configured_nick: config.nick.clone(),
             nick: String::new(),
             outbox: Default::default(),
@@ -83,6 +86,8 @@ impl Relay {
         }
         self.nick = nick;
         self.features = Features::default();
+        // A server without this capability refuses it, and its users are known by their masks.
+        self.outbox.push_command("CAP REQ :account-tag".into());
         self.join_channels();
     }
 
@@ -142,10 +147,8 @@ impl Relay {
     pub(super) fn on_line(&mut self, xmpp: &XmppHandle, line: &Line) {
         let nick = line.nick.as_str();
         let features = &self.features;
-        if !line.mask.is_empty() {
-            for channel in &mut self.channels {
-                channel.record_mask(xmpp, features, line);
-            }
+        for channel in &mut self.channels {
+            channel.observe_sender(xmpp, features, &mut self.holders, line);
         }
         match line.command.as_str() {
             RPL_ISUPPORT => self.on_features(xmpp, line),
@@ -155,7 +158,7 @@ impl Relay {
             "NICK" | "QUIT" => {
                 for channel in &mut self.channels {
                     if line.command == "NICK" {
-                        channel.rename_member(xmpp, features, line);
+                        channel.rename_member(xmpp, features, &mut self.holders, line);
                     } else {
                         channel.remove_member(xmpp, features, nick);
                     }
@@ -244,12 +247,11 @@ impl Relay {
         let origin = Origin::remote(Some(link), may_get_reply.then_some(nick));
         match line.command.as_str() {
             "JOIN" if is_own(nick) => channel.set_membership(xmpp, Membership::Joined),
-            "JOIN" => channel.add_member(xmpp, features, nick, &line.mask),
+            "JOIN" => channel.add_member(xmpp, features, &mut self.holders, nick, line),
             RPL_NAMREPLY => {
                 let names = line.last_parameter().split(' ').map(|it| features.strip_rank(it));
-                let unknown_mask = "";
                 for name in names.filter(|it| !it.is_empty() && !is_own(it)) {
-                    channel.add_member(xmpp, features, name, unknown_mask);
+                    channel.add_listed_member(xmpp, features, name);
                 }
             }
             "PART" | "KICK" => {
@@ -397,11 +399,12 @@ impl Relay {
                 let lines = vec![self.notice_line(name, &format!("* {}", post.text))];
                 return Some(Message { target: name.into(), origin: None, lines });
             }
-            RoomEvent::Message(post) => (name, text_for_channel(channel, post)),
+            RoomEvent::Message(post) => (name.as_str(), text_for_channel(channel, post)),
             RoomEvent::PrivateMessage { to, body }
-                if is_middle_parameter(to) && channel.member(&self.features, to).is_some() =>
+                if let Some(recipient) = channel.nick_of(to)
+                    && is_middle_parameter(recipient) =>
             {
-                (to, body.clone())
+                (recipient, body.clone())
             }
             RoomEvent::PrivateMessage { .. } => {
                 return discard(DropReason::NoTarget, "the recipient has left the channel");

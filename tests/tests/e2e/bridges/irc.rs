@@ -11,8 +11,8 @@ use vesta_tests::process::{Process, system_program};
 use vesta_tests::raw::RawConnection;
 
 use super::{
-    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
-    wait_until_connected, world_writable_directory,
+    ROOM, groupchat_xml, launch_system_program, occupant_id, start_bridge, start_server_with_bridge_config,
+    wait_for_bridge_status, wait_until_connected, world_writable_directory,
 };
 use crate::federation::user::{User, to_xml};
 use crate::fixtures::{run_ctl, start_program, start_server, wait_until, write_file};
@@ -138,8 +138,9 @@ pub(super) async fn start_inspircd_with_account(
 ) -> (Vec<Process>, RawConnection<TcpStream>) {
     let link = free_address(None);
     let link_port = link.port();
-    let modules =
-        ["cap", "sasl", "services_account", "spanningtree"].map(|name| format!("<module name=\"{name}\">\n")).concat();
+    let modules = ["cap", "ircv3_accounttag", "sasl", "services_account", "spanningtree"]
+        .map(|name| format!("<module name=\"{name}\">\n"))
+        .concat();
     let config = format!(
         "<server name=\"irc.example\" description=\"test\" id=\"001\" network=\"test\">\n<admin name=\"a\" nick=\"a\" email=\"a@example\">\n\
          <bind address=\"127.0.0.1\" port=\"{}\" type=\"clients\">\n<bind address=\"127.0.0.1\" port=\"{link_port}\" type=\"servers\">\n\
@@ -156,6 +157,7 @@ pub(super) async fn start_inspircd_with_account(
         "backend/opensex",
         "crypto/pbkdf2v2",
         "nickserv/main",
+        "nickserv/identify",
         "nickserv/register",
         "saslserv/main",
         "saslserv/plain",
@@ -223,4 +225,30 @@ async fn the_bridge_logs_in_with_sasl() {
     wait_until_connected(&single.endpoints).await;
     owner.send("WHOIS xmpp\r\n").await;
     assert!(owner.read_until(" 318 ").await.contains("xmpp relay :is logged in as"));
+}
+
+#[tokio::test]
+#[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
+async fn occupant_id_follows_the_services_account() {
+    let directory = world_writable_directory();
+    let clients = free_address(None);
+    let (_processes, mut owner) = start_inspircd_with_account(directory.path(), clients, "").await;
+    let keys = format!("url = 'irc://{clients}'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]");
+    let (single, file) = start_server_with_bridge_config("irc", &keys).await;
+    let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
+    romeo.join_room(ROOM, "romeo").await;
+    let _bridge = start_bridge("irc", &file);
+    romeo.expect_stanza(&["<presence", "/relay|irc'"]).await;
+    owner.send("PRIVMSG #cell :first\r\nQUIT\r\n").await;
+    let owners_id = occupant_id(&romeo.expect_stanza(&[">first<"]).await);
+    romeo.expect_stanza(&["/relay|irc'", "type='unavailable'"]).await;
+
+    // This user has the same nickname and mask.
+    let mut next_user = connect_irc_user(clients, "relay").await;
+    next_user.send("PRIVMSG #cell :not logged in\r\n").await;
+    assert_ne!(occupant_id(&romeo.expect_stanza(&[">not logged in<"]).await), owners_id);
+    next_user.send("PRIVMSG NickServ :IDENTIFY sesame-1234\r\n").await;
+    next_user.read_until(" 900 ").await;
+    next_user.send("PRIVMSG #cell :identified\r\n").await;
+    assert_eq!(occupant_id(&romeo.expect_stanza(&["/relay|irc'", ">identified<"]).await), owners_id);
 }

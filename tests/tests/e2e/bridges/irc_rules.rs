@@ -8,7 +8,7 @@ use vesta_tests::{http, with_timeout};
 
 use super::irc::{connect_irc_user, stock_ngircd_config};
 use super::{
-    ROOM, groupchat_text, launch_system_program, start_bridge, start_server_as_in_manual,
+    ROOM, groupchat_text, launch_system_program, occupant_id, start_bridge, start_server_as_in_manual,
     start_server_with_bridge_config, start_server_with_limits, wait_for_row, wait_until_connected,
     world_writable_directory,
 };
@@ -181,7 +181,48 @@ async fn ban_follows_an_irc_user_to_other_nicknames_and_spares_others() {
     drop(server);
     let mut server = accept_login(&listener).await;
     server.write_all(b"353 xmpp = #a :Rob Ann\r\n:Rob!web@host PRIVMSG #a :spam\r\n").await.unwrap();
-    answer(&mut server, "NOTICE Rob", ":Ann!web@host PRIVMSG #a :third\r\n").await;
+    let new_mask = ":Rob!web@host QUIT\r\n:Bob!b@phone JOIN #a\r\n:Bob!b@phone PRIVMSG #a :spam\r\n";
+    answer(&mut server, "NOTICE Rob", new_mask).await;
+    answer(&mut server, "NOTICE Bob", ":Ann!web@host PRIVMSG #a :third\r\n").await;
     romeo.expect_stanza(&["/Ann|irc'", ">third<"]).await;
     assert!(romeo.unmatched_stanzas.iter().all(|it| !to_xml(it).contains("spam")));
+}
+
+#[tokio::test]
+async fn next_user_of_a_nickname_gets_neither_its_occupant_id_nor_its_affiliation() {
+    let (single, _bridge, mut romeo, listener, mut server) = start_with_scripted_server("{}").await;
+    run_ctl(&single.endpoints, &format!("room affiliation {ROOM} ann@irc.{DOMAIN} admin")).await;
+    let as_ann = ["/Ann|irc'", "affiliation='admin'", "role='moderator'"];
+    let as_stranger = ["/Ann|irc'", "affiliation='none'", "role='participant'"];
+    // Her mask changes while she is in the channel.
+    server
+        .write_all(b"353 xmpp = #a :Ann\r\n:Ann!a@home PRIVMSG #a :first\r\n:Ann!a@cloak PRIVMSG #a :cloaked\r\n")
+        .await
+        .unwrap();
+    romeo.expect_stanza(&as_ann).await;
+    let anns_id = occupant_id(&romeo.expect_stanza(&[">first<"]).await);
+    assert_eq!(occupant_id(&romeo.expect_stanza(&[">cloaked<"]).await), anns_id);
+
+    for arrival in [
+        ":Ann!a@cloak QUIT\r\n:Ann!m@cafe JOIN #a",
+        ":Ann!m@cafe NICK Mal\r\n:Mal!m@cafe NICK Ann",
+        ":Ann!m@cafe PART #a\r\n@account=mal :Ann!m@cafe JOIN #a\r\n353 xmpp = #a :Ann",
+    ] {
+        server.write_all(format!("{arrival}\r\n:Ann!m@cafe PRIVMSG #a :forged\r\n").as_bytes()).await.unwrap();
+        romeo.expect_stanza(&as_stranger).await;
+        assert_ne!(occupant_id(&romeo.expect_stanza(&[">forged<"]).await), anns_id, "{arrival}");
+    }
+    romeo.send(format!("<message to='{ROOM}/Ann|irc' type='chat'><body>who are you?</body></message>"));
+    answer(&mut server, "PRIVMSG Ann :<romeo> who are you?", "").await;
+
+    // A NAMES reply does not say who has the nickname.
+    drop(server);
+    let mut server = accept_login(&listener).await;
+    server.write_all(b"353 xmpp = #a :Ann\r\n:Ann!m@cafe PRIVMSG #a :listed\r\n").await.unwrap();
+    assert_ne!(occupant_id(&romeo.expect_stanza(&[">listed<"]).await), anns_id);
+
+    romeo.unmatched_stanzas.clear();
+    server.write_all(b":Ann!m@cafe QUIT\r\n:Ann!a@cloak JOIN #a\r\n:Ann!a@cloak PRIVMSG #a :back\r\n").await.unwrap();
+    romeo.expect_stanza(&as_ann).await;
+    assert_eq!(occupant_id(&romeo.expect_stanza(&[">back<"]).await), anns_id);
 }

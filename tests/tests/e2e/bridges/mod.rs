@@ -17,10 +17,15 @@ use serde_json::Value;
 use vesta_tests::deployment::{DOMAIN, Endpoints, SingleServer, free_address};
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{manual, poll_until};
+use vesta_xmpp::{Element, ns};
 
 use crate::fixtures::{ctl_json, run_ctl, start_program, start_server, write_file};
 
 const ROOM: &str = "garden@rooms.vesta.example";
+
+fn occupant_id(stanza: &Element) -> String {
+    stanza.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id")).expect("an occupant id").into()
+}
 
 /// Creates a directory that servers can still use after they drop root privileges.
 fn world_writable_directory() -> tempfile::TempDir {
