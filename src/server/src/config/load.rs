@@ -143,6 +143,8 @@ pub(super) fn load_table(
         };
         ConfigError::Value { origin, reason }
     })?;
+    syntax::check_locations("", &toml::Value::Table(table.clone()))
+        .map_err(|reason| ConfigError::Value { origin: "the configuration".into(), reason })?;
     validate(Settings { explicit: ExplicitKeys(table), ..settings })
 }
 

@@ -5,6 +5,9 @@ use std::path::Path;
 
 use super::ConfigError;
 
+/// The keys that locate a store or a file. Other texts, such as passwords, may have any character.
+const LOCATION_KEY_SUFFIXES: [&str; 5] = ["storage.url", "replica_url", "redis.url", "s3_endpoint", "_file"];
+
 /// A character that looks like TOML's syntax, or like nothing.
 struct Lookalike {
     name: &'static str,
@@ -81,6 +84,32 @@ pub(super) fn parse(path: &Path, content: &[u8]) -> Result<toml::Table, ConfigEr
     parse_text(text).map_err(|(line, message)| syntax_error(line, blame_lookalike(text, line).unwrap_or(message)))
 }
 
+/// Refuses a URL or path that begins or ends with a lookalike, which the later error about it would not show.
+/// `key` is the dotted path of `value`.
+pub(super) fn check_locations(key: &str, value: &toml::Value) -> Result<(), String> {
+    match value {
+        toml::Value::Table(table) => {
+            for (name, value) in table {
+                let key = if key.is_empty() { name.clone() } else { format!("{key}.{name}") };
+                check_locations(&key, value)?;
+            }
+        }
+        toml::Value::Array(values) => values.iter().try_for_each(|value| check_locations(key, value))?,
+        toml::Value::String(text) if LOCATION_KEY_SUFFIXES.iter().any(|suffix| key.ends_with(suffix)) => {
+            for character in [text.chars().next(), text.chars().last()].into_iter().flatten() {
+                if let Some(Lookalike { name, .. }) = lookalike(character) {
+                    return Err(format!(
+                        "{key} begins or ends with {name} (U+{:04X}), so delete it",
+                        u32::from(character)
+                    ));
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -104,6 +133,21 @@ mod tests {
         }
         let error = error_of("a = ten # a\u{a0}comment".as_bytes());
         assert!(!error.contains("U+00A0"), "{error}");
+    }
+
+    #[test]
+    fn location_with_a_lookalike_at_either_end_is_refused() {
+        let load = |text: &str| super::super::load::load_table(text.parse().unwrap(), "vesta.toml".into(), []);
+        for (text, key) in [
+            ("storage.url = 'postgres://db/vesta\u{a0}'", "storage.url"),
+            ("storage.url_file = '\u{200b}/etc/url'", "storage.url_file"),
+            ("files.s3_endpoint = '“https://s3.example”'", "files.s3_endpoint"),
+            ("redis.url = 'redis://cache\u{202f}'", "redis.url"),
+        ] {
+            let error = load(text).unwrap_err().to_string();
+            assert!(error.contains(&format!("{key} begins or ends with")), "{error}");
+        }
+        load("name = '“Verona”'\nstorage.url = 'postgres://vesta:a–b@db/vesta'").unwrap();
     }
 
     #[test]
