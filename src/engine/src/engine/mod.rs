@@ -560,9 +560,13 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Envelope {
         let hosted_service = self.deployment.services.get(account.jid.domain());
-        let answer = match self.context_without_session(account, ports) {
-            Some(mut context) => answer_before_authentication(&mut context, hosted_service, host, stanza).await,
-            None => Err(Condition::ServiceUnavailable.into()),
+        // A connection manager cannot know whether a host has a service, so a missing one deserves no warning.
+        let is_served = self.deployment.hooks_for(account.jid.domain()).is_some();
+        let answer = if is_served && let Some(mut context) = self.context_without_session(account, ports) {
+            answer_before_authentication(&mut context, hosted_service, host, stanza).await
+        } else {
+            tracing::debug!(account = %account.jid, "refused a request for a domain that is not served");
+            Err(Condition::ServiceUnavailable.into())
         };
         match answer {
             Ok(payload) => stanza.result(payload.as_ref()),

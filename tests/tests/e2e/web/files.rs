@@ -163,6 +163,16 @@ async fn removed_accounts_files_leave_the_disk_at_once() {
 }
 
 #[tokio::test]
+async fn sweep_of_a_host_without_uploads_causes_no_warning() {
+    let settings =
+        "modules.upload.enabled = false\nfiles.sweep_interval = '1s'\ntelemetry.log = 'info,vesta_engine=debug'";
+    let mut server = SingleServer::start_with(&server_options(settings)).await;
+    server.process.wait_for_log("a domain that is not served").await;
+    let log = server.process.read_log();
+    assert!(!log.contains("dropped an event"), "{log}");
+}
+
+#[tokio::test]
 async fn slots_and_files_expire() {
     let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
     let mut server = SingleServer::start_with(&server_options(settings)).await;
