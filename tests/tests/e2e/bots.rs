@@ -44,6 +44,7 @@ async fn accounts_and_groups_have_their_own_limit_of_sessions() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn bot_joins_as_many_rooms_as_its_own_limit_allows() {
     const LIMIT: usize = 1_100;
     let server = start_server(&format!(

@@ -170,7 +170,7 @@ async fn every_tool_names_the_same_outcome() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn every_tool_names_the_same_outcome_in_a_cluster() {
     let mut cluster = Cluster::start_with(&options()).await;
     let routers = Vec::from_iter(cluster.routers.iter().map(|router| router.http_address));

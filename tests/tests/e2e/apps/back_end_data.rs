@@ -102,6 +102,7 @@ async fn editing_or_deleting_spares_a_later_message_with_the_same_id() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn history_shows_edits_and_deletions_of_old_messages() {
     let (app, [ann, mut ben]) = App::start(ALL_SCOPES, "").await;
     let in_room = app.put_group().await + "/messages";

@@ -139,6 +139,7 @@ async fn accept_login(listener: &TcpListener) -> BufReader<TcpStream> {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full bridges"]
 async fn message_overtakes_the_joins_of_a_large_channel() {
     let (_single, _bridge, mut romeo, _listener, mut server) = start_with_scripted_server("{}").await;
     let names = String::from_iter((0..200).map(|number| format!("353 xmpp = #a :user{number}\r\n")));

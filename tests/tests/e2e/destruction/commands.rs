@@ -329,6 +329,7 @@ async fn only_permitted_callers_destroy_messages() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn only_retention_and_erasure_destroy_kept_messages() {
     check_all_cells(Policy::Keep).await;
 }

@@ -74,6 +74,7 @@ async fn check_history(policy: Policy) {
 
 /// A cursor carries 200 retractions to the pages of their messages. Further ones are listed as messages.
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn retractions_beyond_a_cursor_stay_visible() {
     const COUNT: usize = 230;
     let site = Site::start("").await;

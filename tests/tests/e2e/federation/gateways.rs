@@ -194,7 +194,7 @@ async fn gateway_works_with_one_process() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn gateway_works_with_a_cluster() {
     let listen = free_address(None);
     let mut options = options(listen, PRIVILEGES);

@@ -97,6 +97,7 @@ impl Succession {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn next_owner_cannot_amend_inherited_messages() {
     for origin in Origin::ALL {
         let mut succession = Box::pin(Succession::start(origin)).await;

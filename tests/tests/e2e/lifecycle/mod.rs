@@ -94,6 +94,7 @@ async fn rename_leaves_the_old_address_only_where_listed() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn removal_leaves_the_address_only_where_listed() {
     check_column_on_sqlite(Event::Removal).await;
 }
@@ -104,6 +105,7 @@ async fn erasure_leaves_the_address_only_where_listed() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn deletion_of_the_domain_leaves_the_address_only_where_listed() {
     check_column_on_sqlite(Event::DomainDeletion).await;
 }

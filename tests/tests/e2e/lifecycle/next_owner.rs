@@ -152,12 +152,14 @@ async fn renamed_owner_inherits_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn imported_owner_inherits_nothing() {
     Box::pin(check_succession(Origin::Imported)).await;
 }
 
 /// Without a rename in between, the heir's data still has the marks that its arrival has written.
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn erasure_of_a_next_owner_deletes_only_its_own_data() {
     for origin in Origin::ALL {
         Box::pin(Succession::start(origin)).await.check_erasure().await;
@@ -165,6 +167,7 @@ async fn erasure_of_a_next_owner_deletes_only_its_own_data() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn owner_renamed_by_an_earlier_release_inherits_nothing() {
     for keeps_audit_log in [true, false] {
         let mut succession = Box::pin(Succession::start(Origin::Renamed)).await;
@@ -193,6 +196,7 @@ async fn owner_renamed_by_an_earlier_release_takes_only_its_own_messages_to_anot
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn directed_presence_to_an_earlier_owner_does_not_count_for_the_next() {
     for origin in Origin::ALL {
         let site = Site::start_with(Options::with_overrides("modules.strangers.allowed_domains = []")).await;

@@ -140,13 +140,13 @@ pub async fn assert_cluster_deletes_a_domain(url: String) {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn deleted_domain_leaves_nothing_in_a_cluster() {
     assert_cluster_deletes_a_domain(postgres::create_database().await).await;
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn deletion_waits_for_the_managers_if_routers_cannot_reach_the_files() {
     let files = tempfile::tempdir().unwrap();
     let mut options = site::options(files.path());
@@ -162,6 +162,7 @@ async fn deletion_waits_for_the_managers_if_routers_cannot_reach_the_files() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn removed_domain_leaves_no_nodes_groups_or_files() {
     let files = tempfile::tempdir().unwrap();
     let mut server = SingleServer::start_with(&site::options(files.path())).await;
@@ -227,6 +228,7 @@ async fn data_of_a_former_host_of_the_file_is_deleted_or_kept() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn interrupted_deletion_keeps_the_domain_closed_and_continues_after_a_restart() {
     let files = tempfile::tempdir().unwrap();
     let mut server = SingleServer::start_with(&site::options(files.path())).await;

@@ -61,6 +61,7 @@ async fn statements_by_job(server: &SingleServer) -> BTreeMap<String, f64> {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn no_job_sends_statements_for_each_domain() {
     let few = statements_by_job(&SingleServer::start_with(&options(2)).await).await;
     let mut many = statements_by_job(&SingleServer::start_with(&options(MANY_HOSTS)).await).await;
@@ -91,7 +92,7 @@ async fn certificate_count(endpoints: &Endpoints) -> usize {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn reports_carry_changes_and_a_restarted_router_gets_everything() {
     let mut cluster = Cluster::start_with(&options(MANY_HOSTS)).await;
     let endpoints = cluster.endpoints.clone();

@@ -103,7 +103,7 @@ async fn suspension_stops_a_domain_and_loses_nothing() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn suspension_stops_a_domain_at_all_routers() {
     let files = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(&site::options(files.path())).await;

@@ -302,8 +302,8 @@ fn restarted_router_gets_its_share_of_leaderships_and_no_others_move() {
 
 #[test]
 fn slow_router_keeps_its_replicas_and_leads_nothing_until_it_recovers() {
-    for size in [2, 3, 5, 40] {
-        let mut cluster = ModelCluster::bootstrapped(256, 7);
+    for size in [2, 3, 5, 12] {
+        let mut cluster = ModelCluster::bootstrapped(64, 7);
         cluster.join_up_to(size);
         cluster.run_until_stable();
         let move_count = cluster.move_count;

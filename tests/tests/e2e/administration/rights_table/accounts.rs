@@ -162,6 +162,7 @@ async fn ad_hoc_commands_refuse_the_same_accounts() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn console_refuses_the_same_accounts() {
     let site = Site::start("").await;
     let targets = Target::create_few(&site).await;

@@ -194,6 +194,7 @@ async fn every_entrance_gives_a_listed_name_only_to_whoever_controls_the_list() 
 
 /// All entrances ask one function, so one of them stands for the others here.
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn every_listing_protects_its_names() {
     Box::pin(run_cells(&[(Entrance::AddAppUser, "jwt.add-user")], &all_listings())).await;
 }
