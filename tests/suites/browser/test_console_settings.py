@@ -79,7 +79,7 @@ def test_look_up_a_key_of_the_file_in_german(company, new_page):
     find(console, "volltext")
     console.click("Volltextindex")
     expect(setting(console, "Volltextindex")).to_contain_text("storage.search_index")
-    expect(setting(console, "Volltextindex")).to_contain_text("In der Datei gesetzt")
+    expect(setting(console, "Volltextindex")).to_contain_text("In der Datei oder Umgebung gesetzt")
     expect(setting(console, "Volltextindex").locator("input")).to_have_count(0)
 
 
