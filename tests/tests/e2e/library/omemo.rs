@@ -17,6 +17,7 @@ use vesta_tests::deployment::PASSWORD;
 use vesta_tests::{poll_until, with_timeout};
 
 use super::files::outgoing_file;
+use super::next_item;
 use super::server::{Server, User};
 
 const VERSIONS: [&str; 2] = ["legacy", "2"];
@@ -321,8 +322,10 @@ async fn archived_message_is_decrypted_once() {
     juliet.chat(&romeo.user.account, "1").await;
     assert_eq!(romeo.next_body().await, "1");
     romeo.chat(&juliet.user.account, "own").await;
+    let mut encrypted_messages = romeo.user.new_messages();
     juliet.chat(&romeo.user.account, "2").await;
-    juliet.user.ping(None).await.unwrap();
+    // The server archives a message before it delivers it.
+    while next_item(&mut encrypted_messages).await.from != juliet.user.jid {}
     let mut history = romeo.user.archive().catch_up(None);
     let mut bodies = Vec::new();
     while let Some(archived) = history.next().await.unwrap() {
