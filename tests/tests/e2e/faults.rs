@@ -62,7 +62,7 @@ async fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f3_sessions_survive_killing_and_restarting_each_router() {
     let mut cluster = Cluster::start().await;
     let (mut romeo, mut juliet) = romeo_and_juliet(&cluster).await;

@@ -84,7 +84,7 @@ async fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn detached_session_is_notified_of_a_room_message_and_a_call() {
     let cluster = Cluster::start().await;
     let access = &cluster.endpoints;

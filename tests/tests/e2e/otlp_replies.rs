@@ -36,6 +36,7 @@ fn exported_sessions(receiver: &Receiver) -> f64 {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn deltas_add_up_to_the_total_across_an_outage() {
     let receiver = Receiver::start().await;
     let mut server = start_exporting_deltas(&receiver).await;

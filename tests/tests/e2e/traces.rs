@@ -102,7 +102,7 @@ async fn message_login_and_room_message_each_form_one_trace_across_processes() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn without_sampling_only_failed_and_requested_traces_are_exported() {
     let receiver = Receiver::start().await;
     let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;

@@ -13,7 +13,7 @@ async fn transcripts_pass_on_one_process() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --ci"]
 async fn transcripts_pass_on_a_cluster() {
     let transcripts = selected_transcripts();
     let cluster = Cluster::start_with(&options_with_hosts(&transcripts)).await;

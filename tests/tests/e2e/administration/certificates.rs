@@ -134,6 +134,7 @@ async fn shows(address: SocketAddr, arguments: &str, upload: &Value) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn each_name_gets_its_own_certificate_or_that_of_its_parent() {
     let server = SingleServer::start_with(&server_options("")).await;
     let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;

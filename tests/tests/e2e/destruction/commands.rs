@@ -324,6 +324,7 @@ async fn check_all_cells(policy: Policy) {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn only_permitted_callers_destroy_messages() {
     check_all_cells(Policy::Delete).await;
 }

@@ -146,6 +146,7 @@ async fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn unreachable_peer_delays_no_other_traffic_and_its_stanzas_bounce() {
     let ca = TestCa::new("CA");
     let silent = std::net::TcpListener::bind(free_address(None)).unwrap();

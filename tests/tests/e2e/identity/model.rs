@@ -221,6 +221,7 @@ fn run(seeds: Range<u64>) {
 }
 
 #[test]
+#[ignore = "slow: tests/run --ci"]
 fn nobody_reads_what_the_model_forbids() {
     run(0..1);
 }

@@ -173,6 +173,7 @@ async fn upload_has_the_media_type_of_its_name() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn sender_stops_waiting_for_a_recipient_that_has_left() {
     let server = Server::start_vesta("").await;
     let (romeo, _) = server.log_in_romeo_and_juliet().await;

@@ -17,6 +17,7 @@ const SPELLINGS: [(&str, &str); 9] = [
 ];
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn erasure_replaces_the_address_in_uris() {
     for is_from_earlier_release in [false, true] {
         let site = Site::start().await;

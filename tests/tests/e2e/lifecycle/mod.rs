@@ -89,6 +89,7 @@ fn every_place_has_a_row() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn rename_leaves_the_old_address_only_where_listed() {
     check_column_on_sqlite(Event::Rename).await;
 }
@@ -100,6 +101,7 @@ async fn removal_leaves_the_address_only_where_listed() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn erasure_leaves_the_address_only_where_listed() {
     check_column_on_sqlite(Event::Erasure).await;
 }

@@ -61,7 +61,7 @@ async fn assert_revoked_streams_cannot_bind(access: &Endpoints) {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn stream_cannot_bind_after_its_access_is_revoked() {
     assert_revoked_streams_cannot_bind(&SingleServer::start().await.endpoints).await;
     assert_revoked_streams_cannot_bind(&Cluster::start().await.endpoints).await;

@@ -140,6 +140,7 @@ impl Release {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
     for release in RELEASES {
         for data in ["sqlite.tar.gz"].into_iter().chain(release.has_administration().then_some("backup.tar.gz")) {
@@ -149,6 +150,7 @@ async fn server_reads_sqlite_data_backups_and_default_configurations_of_past_rel
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn backups_of_past_releases_are_restored() {
     const RESTORE: &[&str] = &["restore", "--overwrite"];
     for release in RELEASES.into_iter().filter(|it| it.has_apps()) {
@@ -159,7 +161,7 @@ async fn backups_of_past_releases_are_restored() {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --ci"]
 async fn server_reads_postgres_and_raft_data_of_past_releases() {
     for release in RELEASES {
         release.verify_postgres_data().await;

@@ -47,6 +47,7 @@ async fn count_loaded_accounts(server: &SingleServer, sender: &mut TestClient) -
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn change_of_one_domain_rebuilds_and_uncaches_no_other() {
     let log = "telemetry.log = 'info,openraft=warn,vesta_server::compose::engine=debug'";
     let server = SingleServer::start_with(&Options::with_overrides(log)).await;

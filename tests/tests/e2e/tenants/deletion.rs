@@ -123,6 +123,7 @@ async fn assert_deletion_is_complete(mut site: Site, router: &Process, database:
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn deleted_domain_leaves_nothing_on_sqlite() {
     let files = tempfile::tempdir().unwrap();
     let mut server = SingleServer::start_with(&site::options(files.path())).await;

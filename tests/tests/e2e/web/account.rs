@@ -88,7 +88,7 @@ async fn assert_recovery_email_follows_only_administrators(access: &Endpoints, a
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn every_manager_serves_an_account_from_invitation_to_deletion() {
     let settings = "console.enabled = false\nmodules.invitations.accounts = 'administrators'";
     let mut cluster = Cluster::start_with(&server_options(settings)).await;

@@ -53,7 +53,7 @@ impl Client {
 }
 
 #[tokio::test]
-#[ignore = "needs PostgreSQL: tests/run"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn session_works_behind_a_round_robin_load_balancer() {
     let mut cluster = Cluster::start_with(&server_options("")).await;
     let managers = http_listeners(&mut cluster).await;

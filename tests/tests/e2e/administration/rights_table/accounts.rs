@@ -101,6 +101,7 @@ async fn is_admitted_by_rest(caller: &Caller, command: &Command, account: &str) 
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn rest_refuses_exactly_the_accounts_whose_rights_a_command_exposes() {
     let site = Site::start("").await;
     let mut all_rights = Vec::from([Listing::Nowhere, Listing::RuleReports, Listing::RuleSenders].map(Rights::Listed));

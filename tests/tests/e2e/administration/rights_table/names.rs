@@ -187,6 +187,7 @@ fn the_table_knows_every_entrance_that_asks_for_a_name() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --ci"]
 async fn every_entrance_gives_a_listed_name_only_to_whoever_controls_the_list() {
     let [own, foreign] = Listing::of_both_domains("modules.broadcast.senders");
     Box::pin(run_cells(&ENTRANCES, &[Listing::Nowhere, own, foreign, Listing::RuleReports])).await;
