@@ -108,7 +108,12 @@ async fn f23_cpu_starved_router_does_not_block_clients_permanently() {
         drop(starving);
         // Resume the router, because the CPU throttling may have ended on a SIGSTOP.
         testbed.cluster.routers[router].process.signal("CONT").await;
-        testbed.cluster.wait_until_ready().await;
+        // A router that has given up its leaderships fails the check `speed` for another minute.
+        let address = testbed.cluster.routers[router].http_address;
+        wait_until("the starved router to be ready", async || {
+            http::get(address, "/readyz?exclude=speed").await.is_some_and(|(status, _)| status == 200)
+        })
+        .await;
         elections.assert_no_election_storm(&testbed.cluster).await;
     };
     run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
