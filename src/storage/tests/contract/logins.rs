@@ -76,6 +76,9 @@ async fn login_after_a_checkpoint_writes_at_most_5_kb_of_wal() {
     let mut site = Site::open(&server.url(), 20_000).await;
     let earlier = Vec::from_iter((1..=20_000).map(|account| login(account, "success", site.morning)));
     site.store.add_logins(&earlier).await.expect("writes");
+    // With checksums, the default since PostgreSQL 18, the first read of a new row logs its whole page. A real site's
+    // rows are not new.
+    site.operator.execute("VACUUM").await.expect("the site is vacuumed");
     server.execute("CHECKPOINT").await;
 
     let position = "pg_current_wal_insert_lsn() - '0/0'";
