@@ -128,7 +128,7 @@ def in_ejabberd(directory, *calls):
         "-noinput",
         "-mnesia",
         "dir",
-        '"data"',
+        '"data/ejabberd"',
         "-s",
         "ejabberd",
         "-eval",
