@@ -79,7 +79,7 @@ BUDGETS = {
     "domains": {"memory": 128 << 10},
     "sessions": {"memory": 32 << 10, "tasks": 1, "descriptors": 1},
     "sleeping_phones": {"memory": 16 << 10},
-    "shards": {"memory": 256 << 10, "tasks": 12},
+    "shards": {"memory": 256 << 10, "tasks": 13},
 }
 
 # The tables whose rows the soak keeps permanently, with the most rows for one of its days.
