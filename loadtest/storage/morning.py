@@ -140,8 +140,6 @@ def measure(phones: int, managers: int, options: Namespace) -> Figures:
         sql(url, "VACUUM ANALYZE;\nCHECKPOINT")
         progress("restarting with empty caches")
         pids = [int(it) for it in peer("restart")["pids"]]
-        # A restarted cluster rebalances its leaderships.
-        time.sleep(10)
         progress(f"logging in {phones:,} phones at {managers} managers")
         tiers = {"managers": pids[ROUTERS:], "routers": pids[:ROUTERS], "PostgreSQL": [postmaster_pid(url)]}
         figures = morning(arguments, tiers, phones)
